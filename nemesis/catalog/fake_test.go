@@ -591,3 +591,5 @@ func (*fakeTarget) MessageTypesOf(world.Packet) []string { return nil }
 func (*fakeTarget) SendAsOtherCluster(r target.Region) int { return len(r.Peers) }
 
 func (t *fakeTarget) IsFenced(n world.NodeID) bool { return slices.Contains(t.fenced, n) }
+
+func (t *fakeTarget) StopClock(n world.NodeID) bool { return t.paused[n] }

@@ -33,7 +33,7 @@ func (f suspend) Inject(s *fault.Scope) (fault.Evidence, error) {
 		return fault.Evidence{}, err
 	}
 	s.CutAll(nodes, s.Select(fault.EveryStore))
-	stopped := xslices.Filter(nodes, s.Capability[target.StoppedClocks]().StopClock)
+	stopped := xslices.Filter(nodes, s.Capability[target.Internals]().StopClock)
 	if len(stopped) == 0 {
 		return fault.WithoutEffect("%s paused, with running clocks", s.Names(nodes)), nil
 	}

@@ -16,7 +16,7 @@ var (
 	needDelayPatterns = fault.RequiresTrait("patterns of disk delays",
 		func(t target.Traits) bool { return t.DelayPatterns })
 	needClocks        = fault.Requires[target.Simulator]("clock rate changes")
-	needStoppedClocks = fault.Requires[target.StoppedClocks]("clocks that stop")
+	needStoppedClocks = fault.Requires[target.Internals]("clocks that stop")
 	needStates        = fault.Requires[target.StateWatch]("state-triggered faults")
 	needHeldMessages  = fault.Requires[target.Internals]("holding individual messages")
 	needHeldWork      = fault.Requires[target.Internals]("holding the work of a store")

@@ -85,7 +85,7 @@ func (d *describer) valueOf(p formToken) fieldValue {
 	v := d.fault.FieldByIndex(p.field)
 	switch x := v.Interface().(type) {
 	case Selector:
-		return d.selectorValue(x, selectorScope(p.valid))
+		return d.selectorValue(x, p.valid)
 	case Endpoint:
 		return fieldValue{short: x.name(d.target), long: x.name(d.target)}
 	case target.Condition:
@@ -161,7 +161,7 @@ var selectorPhrases = map[SelectorKind]string{
 
 // selectorValue returns the nodes that a selector has selected. A description adds the role of a
 // leader.
-func (d *describer) selectorValue(sel Selector, scope selectorScope) fieldValue {
+func (d *describer) selectorValue(sel Selector, scope string) fieldValue {
 	names := d.chosen.get(sel.String())
 	if names == "" && sel.Kind == SelectStore {
 		names = storeName(d.target, sel.N)

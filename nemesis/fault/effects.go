@@ -224,23 +224,16 @@ var (
 	diskOperations  = Unit{"disk operation", "delayed, stalled or failed"}
 )
 
-type tally struct {
-	Unit
-	count uint64
-}
-
 // Count adds n to the fault's tally of a unit, and returns the sum. The tallies are part of its evidence.
 func (s *Scope) Count(u Unit, n uint64) uint64 {
 	row := s.row
 	row.table.mu.Lock()
 	defer row.table.mu.Unlock()
-	i := slices.IndexFunc(row.tallies, func(t tally) bool { return t.Unit == u })
-	if i < 0 {
-		i = len(row.tallies)
-		row.tallies = append(row.tallies, tally{Unit: u})
+	if !slices.Contains(row.units, u) {
+		row.units = append(row.units, u)
 	}
-	row.tallies[i].count += n
-	return row.tallies[i].count
+	row.tallies[u] += n
+	return row.tallies[u]
 }
 
 // meter reads a counter of the target, and returns a function that adds its growth to the fault's tally.
@@ -253,8 +246,9 @@ func (s *Scope) meter(u Unit, read func() uint64) (done func()) {
 func (row *Row) talliedEvidence() (all Evidence) {
 	row.table.mu.Lock()
 	defer row.table.mu.Unlock()
-	for _, t := range row.tallies {
-		all = all.Merge(Evidence{TookEffect: t.count > 0, Text: phrase.Plural(t.count, t.Noun) + " " + t.Verb})
+	for _, u := range row.units {
+		n := row.tallies[u]
+		all = all.Merge(Evidence{TookEffect: n > 0, Text: phrase.Plural(n, u.Noun) + " " + u.Verb})
 	}
 	return all
 }

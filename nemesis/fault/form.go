@@ -162,7 +162,7 @@ func setFields(to, from reflect.Value, parts []formToken) bool {
 	for _, p := range parts {
 		if p.field != nil {
 			v := from.FieldByIndex(p.field)
-			if sel, ok := v.Interface().(Selector); ok && !selectorScope(p.valid).accepts(sel) {
+			if sel, ok := v.Interface().(Selector); ok && !sel.isWithin(p.valid) {
 				continue
 			}
 			if strings.Contains(p.valid, "..") {
@@ -228,7 +228,7 @@ func fieldText(v reflect.Value, valid string) string {
 	case Fault:
 		return Text(x)
 	case Selector:
-		return x.format(selectorScope(valid))
+		return x.format(valid)
 	case bool:
 		if x {
 			return words[1]
@@ -316,7 +316,7 @@ func (s *Scanner) field(v reflect.Value, valid string) bool {
 		}
 		return true
 	case *Selector:
-		return s.selector(to, selectorScope(valid))
+		return s.selector(to, valid)
 	case *target.Condition:
 		return readCondition(to, s)
 	case *world.Site:

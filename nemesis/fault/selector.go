@@ -199,24 +199,22 @@ func (s *Scope) SelectPDLeader() world.NodeID {
 	return leader
 }
 
-// selectorScope is the set of selectors that a field of a form accepts. It follows the colon, as in
+// A scope is the set of selectors that a field of a form accepts. It follows the colon, as in
 // {Nodes:members}. A field without a scope accepts selectors of stores, such as leader(3).
-type selectorScope string
-
 const (
 	// scopeMembers accepts selectors of PD members. They are written without pdPrefix, because the
 	// form already mentions PD.
-	scopeMembers selectorScope = "members"
+	scopeMembers = "members"
 	// scopeNodes accepts selectors of stores and of PD members, such as leader(3) and pd leader.
-	scopeNodes selectorScope = "nodes"
+	scopeNodes = "nodes"
 )
 
 // pdPrefix is the word that distinguishes a selector of PD members from one of stores.
 const pdPrefix = "pd"
 
-// accepts reports whether sel is within the scope. Every scope accepts the zero Selector, which
+// isWithin reports whether sel is within a scope. Every scope accepts the zero Selector, which
 // stands for nodes that are yet to be chosen.
-func (scope selectorScope) accepts(sel Selector) bool {
+func (sel Selector) isWithin(scope string) bool {
 	if scope == scopeNodes || sel == (Selector{}) {
 		return true
 	}
@@ -264,7 +262,7 @@ var (
 func (sel Selector) String() string { return sel.format(scopeNodes) }
 
 // format returns the selector as it is written in a field with the given scope.
-func (sel Selector) format(scope selectorScope) string {
+func (sel Selector) format(scope string) string {
 	if sel.Kind == 0 || int(sel.Kind) >= len(selectorWords) {
 		return fmt.Sprintf("selector(%d)", sel.Kind)
 	}
@@ -280,7 +278,7 @@ func (sel Selector) format(scope selectorScope) string {
 }
 
 // selector parses a selector within the given scope.
-func (s *Scanner) selector(to *Selector, scope selectorScope) bool {
+func (s *Scanner) selector(to *Selector, scope string) bool {
 	if scope == scopeNodes && s.Literal(pdPrefix) {
 		s.SkipSpace()
 		scope = scopeMembers

@@ -104,8 +104,9 @@ type Row struct {
 	effects []*effect
 	// cleanups holds the arguments of AfterHeal.
 	cleanups []func(world.Proc) (Evidence, error)
-	// tallies counts what the undone effects have affected.
-	tallies []tally
+	// tallies counts what the undone effects have affected. units lists its keys in the order of their first use.
+	tallies map[Unit]uint64
+	units   []Unit
 	// resolved is the argument of MarkResolved, or nil.
 	resolved Fault
 
@@ -127,7 +128,7 @@ const notEnded = -1
 
 // Add adds a pending fault of the target t. step, index and action are as in world.FaultRecord.
 func (tb *Table) Add(t target.Target, e Entry, step, index, action int) *Row {
-	row := &Row{Entry: e, table: tb, record: NewRecord(e.Fault, step, index)}
+	row := &Row{Entry: e, table: tb, tallies: map[Unit]uint64{}, record: NewRecord(e.Fault, step, index)}
 	row.mayImpair = FormOf(UnwrapWhen(e.Fault)).Variant.Change == "" && TraitsOf(e.Fault)&OnlyRequests == 0
 	row.record.Action = action
 	row.record.Named, row.record.Description = Describe(t, e.Fault)

@@ -43,7 +43,7 @@ func plainValues(of reflect.Type, p formToken, d time.Duration, nested Fault) (v
 			values = append(values, uint64(i+1))
 		}
 		return values
-	case of == reflect.TypeFor[Selector]() && selectorScope(p.valid) == scopeMembers:
+	case of == reflect.TypeFor[Selector]() && p.valid == scopeMembers:
 		return []any{Selector{Kind: SelectPDMember}}
 	case of == reflect.TypeFor[Selector]():
 		return []any{Selector{Kind: SelectAny}}

@@ -13,6 +13,9 @@ type Internals interface {
 	// HoldApply keeps a store from applying the committed entries of the region with the given ID,
 	// or of AllRegions. release ends the hold, and returns how many entries it has delayed.
 	HoldApply(store world.NodeID, region uint64) (release func() (entries uint64))
+	// StopClock stops the clocks of a paused node until its pause ends. It does nothing, and returns false,
+	// if the node's settings declare that its clocks never stop.
+	StopClock(n world.NodeID) bool
 	// HoldTasks is like HoldApply, and keeps a store's background tasks from running.
 	HoldTasks(store world.NodeID) (release func() (tasks uint64))
 	// Throttle sets the time that one unit of a store's work takes, which outlasts restarts. A cost of

@@ -18,13 +18,6 @@ type Pauses interface {
 	Resume(n world.NodeID) (waiting uint64)
 }
 
-// StoppedClocks is implemented by targets that can stop the clocks of a paused node.
-type StoppedClocks interface {
-	// StopClock stops the clocks of a paused node until its pause ends. It does nothing, and returns false,
-	// if the node's settings declare that its clocks never stop.
-	StopClock(n world.NodeID) bool
-}
-
 // Disks is implemented by targets whose fsyncs can be made to slow down, stall or fail.
 type Disks interface {
 	// InjectDiskFault replaces the fault of a node's disk, which outlasts restarts. The zero value

@@ -15,7 +15,6 @@ var (
 	_ target.Pauses           = (*Sim)(nil)
 	_ target.Disks            = (*Sim)(nil)
 	_ target.Described        = (*Sim)(nil)
-	_ target.StoppedClocks    = (*Sim)(nil)
 	_ target.Simulator        = (*Sim)(nil)
 	_ target.FailpointControl = (*Sim)(nil)
 	_ target.FileErrors       = (*Sim)(nil)

@@ -14,7 +14,7 @@ type machineFaults struct {
 	failedOps map[world.NodeID]uint64
 }
 
-// StopClock implements target.StoppedClocks. Leases and PD's timestamps rely on clocks.
+// StopClock implements target.Internals. Leases and PD's timestamps rely on clocks.
 func (mf *machineFaults) StopClock(n world.NodeID) bool {
 	if mf.sim.store(n) == nil || !mf.sim.World.Paused(n) || mf.sim.UsesLeases(n) {
 		return false
