@@ -158,9 +158,6 @@ func parseCount(text string) int64 {
 }
 
 // sumOfIncrements returns the total of increments whose amounts parseCount accepts.
-func sumOfIncrements(increments []*Op) (sum int64) {
-	for _, w := range increments {
-		sum += parseCount(w.Value)
-	}
-	return sum
+func sumOfIncrements(increments []*Op) int64 {
+	return xslices.Sum(increments, func(w *Op) int64 { return parseCount(w.Value) })
 }

@@ -324,12 +324,8 @@ func (n *Node) CutPower() (lost int) {
 // loss, including that of a trap, and forgets them. Those in the working directory or in Dir are
 // relative to it. unforgiven lists the files that have lost content only because of Config.StrictDisks.
 func (n *Node) TakeLostFiles() (files, unforgiven []string) {
-	list := func(paths string) (files []string) {
-		for _, path := range splitNames(paths) {
-			files = append(files, strings.TrimPrefix(path, n.w.cfg.Mounts.Virtual(n.dir)+"/"))
-		}
-		return xslices.SortedSet(files)
-	}
+	relative := func(path string) string { return strings.TrimPrefix(path, n.w.cfg.Mounts.Virtual(n.dir)+"/") }
+	list := func(paths string) []string { return xslices.SortedSet(xslices.Map(splitNames(paths), relative)) }
 	first, second, _ := strings.Cut(n.lostPaths, "\x00\x00")
 	n.lostPaths = ""
 	return list(first), list(second)

@@ -25,11 +25,8 @@ const RegionsMax = keyspace.RegionsMax
 // SplitKeys returns the n-1 boundaries that split the keys of all workloads into n regions of
 // similar size. It panics unless n is between 1 and RegionsMax.
 func SplitKeys(n int) [][]byte {
-	var keys [][]byte
-	for _, bucket := range keyspace.Boundaries(n) {
-		keys = append(keys, []byte(keyspace.GridFor(n).Key(bucket, "")))
-	}
-	return keys
+	keyOf := func(bucket int) []byte { return []byte(keyspace.GridFor(n).Key(bucket, "")) }
+	return xslices.Map(keyspace.Boundaries(n), keyOf)
 }
 
 // KeyRange returns the range that holds all keys of the key-value workloads, unless they have hash tags.

@@ -224,13 +224,9 @@ func (c Call) hasArguments() bool {
 	return true
 }
 
-func (s *Script) linesOf(workload string, client int, phase Phase) (lines []Line) {
-	for _, l := range s.Lines {
-		if l.Workload == workload && l.Client == client && l.Phase == phase {
-			lines = append(lines, l)
-		}
-	}
-	return lines
+func (s *Script) linesOf(workload string, client int, phase Phase) []Line {
+	matches := func(l Line) bool { return l.Workload == workload && l.Client == client && l.Phase == phase }
+	return xslices.Filter(s.Lines, matches)
 }
 
 // partsShown is the maximum number of results or entries in the description of a response.

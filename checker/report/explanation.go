@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 )
 
 // explanation explains the first violation of a run. The page and the issue both show it.
@@ -80,12 +81,8 @@ func endsWithEvent(v *checker.Violation) bool { return v.JoinsEvents && len(v.Ev
 
 // guaranteeOf returns the guarantee of v, or else the text of the check that found it, or "".
 func guaranteeOf(d *Data, v *checker.Violation) string {
-	for _, c := range d.Checked {
-		if c.Title == v.Check {
-			return cmp.Or(v.Guarantee, c.Text)
-		}
-	}
-	return v.Guarantee
+	check := xslices.Find(d.Checked, func(c checker.CheckCount) bool { return c.Title == v.Check })
+	return cmp.Or(v.Guarantee, check.Text)
 }
 
 // describeShrinking states how far a reader can trust that the steps are necessary.

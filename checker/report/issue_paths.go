@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ordeal/internal/xslices"
 )
 
 // An issue is posted in public, and is read on other machines. Absolute paths of the tester's
@@ -37,10 +39,7 @@ type pathHider struct {
 func newPathHider(dirs []string) pathHider {
 	home, _ := os.UserHomeDir() // "" if it is unknown
 	working, _ := os.Getwd()
-	dirs = slices.Concat(dirs, []string{home, working, os.TempDir()})
-	for i, dir := range dirs {
-		dirs[i] = path.Clean(dir)
-	}
+	dirs = xslices.Map(slices.Concat(dirs, []string{home, working, os.TempDir()}), path.Clean)
 	dirs = slices.DeleteFunc(dirs, func(dir string) bool { return !path.IsAbs(dir) || dir == "/" })
 	slices.SortFunc(dirs, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
 	return pathHider{dirs: slices.Compact(dirs)}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 )
 
 // The bounds of a random sequence.
@@ -132,11 +133,7 @@ func (g *generator) randomStep() []string {
 	for n := g.rand.IntN(total); n >= randomSteps[chosen].weight; chosen++ {
 		n -= randomSteps[chosen].weight
 	}
-	words := strings.Fields(randomSteps[chosen].form)
-	for i, word := range words {
-		words[i] = g.fill(word)
-	}
-	return words
+	return xslices.Map(strings.Fields(randomSteps[chosen].form), g.fill)
 }
 
 // fill returns a random value for a word of a form, or else the word itself.

@@ -98,13 +98,10 @@ func (r *Removal) unremovedStores() ([]uint64, error) {
 	if err != nil {
 		return nil, err
 	}
-	var ids []uint64
-	for _, s := range all {
-		if slices.Contains(r.Failed, s.GetId()) && s.GetState() != metapb.StoreState_Tombstone {
-			ids = append(ids, s.GetId())
-		}
+	isUnremoved := func(s *metapb.Store) bool {
+		return slices.Contains(r.Failed, s.GetId()) && s.GetState() != metapb.StoreState_Tombstone
 	}
-	return ids, nil
+	return xslices.Select(all, isUnremoved, (*metapb.Store).GetId), nil
 }
 
 // probe returns an error if one of the stores responds.

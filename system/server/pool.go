@@ -6,6 +6,8 @@ import (
 	"sort"
 	"sync"
 	"time"
+
+	"ordeal/internal/xslices"
 )
 
 const (
@@ -290,10 +292,7 @@ func (p *pool) usage() (bytes, waiters int) {
 	if p.overdrawn != nil {
 		bytes += p.overdrawn.bytes
 	}
-	for _, a := range p.blocked {
-		waiters += len(a.waiters)
-	}
-	return bytes, waiters
+	return bytes, xslices.Sum(p.blocked, func(a *account) int { return len(a.waiters) })
 }
 
 // setLagging records whether the account's client is too slow to use more bytes.
@@ -317,12 +316,9 @@ func (a *account) delaysOthers() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	isVictim := func(other *account) bool { return other != a && !other.lagging }
-	if p.overdrawn != nil && p.overdrawn.account == a {
-		for _, w := range p.growing {
-			if isVictim(w.claim.account) {
-				return true
-			}
-		}
+	isOverdrawn := p.overdrawn != nil && p.overdrawn.account == a
+	if isOverdrawn && slices.ContainsFunc(p.growing, func(w *waiter) bool { return isVictim(w.claim.account) }) {
+		return true
 	}
 	isScarce := p.capacity-p.used < p.capacity/scarceDivisor
 	return isScarce && a.held > 0 && slices.ContainsFunc(p.blocked, isVictim)

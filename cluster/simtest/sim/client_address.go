@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
+	"ordeal/system/store"
 	"ordeal/world"
 )
 
@@ -83,10 +84,5 @@ func (a *addressCaller) CallStore(to world.Addr, call wire.Call, timeout time.Du
 // clientAddress returns the address on which the store's latest incarnation listens for clients. It
 // is "" until a fault moves the store.
 func (s *simStore) clientAddress() string {
-	for _, l := range s.labels {
-		if l.Key == region.ClientsLabel {
-			return l.Value
-		}
-	}
-	return ""
+	return xslices.Find(s.labels, func(l store.Label) bool { return l.Key == region.ClientsLabel }).Value
 }

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -107,10 +108,7 @@ func (cs *clientSteps) ClientSteps() []string { return stepNames }
 var stepNames = listSteps()
 
 func listSteps() []string {
-	var requests []protoreflect.Name
-	for _, kind := range wire.Kinds {
-		requests = append(requests, kind.Call.Descriptor().Name())
-	}
+	requests := xslices.Map(wire.Kinds, func(k wire.Kind) protoreflect.Name { return k.Call.Descriptor().Name() })
 	bodies := (&ordealpb.PDRequest{}).ProtoReflect().Descriptor().Oneofs().Get(0).Fields()
 	for i := range bodies.Len() {
 		requests = append(requests, bodies.Get(i).Message().Name())

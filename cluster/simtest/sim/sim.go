@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/kv/engine/simdisk"
 	"ordeal/internal/kv/event"
 	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/world"
@@ -203,11 +204,8 @@ func (c *Sim) disk(id world.NodeID) *simdisk.Disk {
 
 // DiskProbes returns the number of commits with which stores or PD members have only probed their
 // disks.
-func (c *Sim) DiskProbes(nodes []world.NodeID) (sum uint64) {
-	for _, n := range nodes {
-		sum += c.disk(n).Touches()
-	}
-	return sum
+func (c *Sim) DiskProbes(nodes []world.NodeID) uint64 {
+	return xslices.Sum(xslices.Map(nodes, c.disk), (*simdisk.Disk).Touches)
 }
 
 // NodeFiles yields the files on the disks of the stores and of PD, as harness.NodeFiles specifies.

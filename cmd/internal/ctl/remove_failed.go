@@ -131,8 +131,7 @@ func continues(r, next recovery.Range) bool {
 func formatSource(ranges []recovery.Range) string {
 	first := ranges[0]
 	stores := xslices.Map(ranges, func(r recovery.Range) uint64 { return r.Store })
-	slices.Sort(stores)
-	storeList := formatStoreList(slices.Compact(stores))
+	storeList := formatStoreList(xslices.SortedSet(stores))
 
 	var source string
 	switch isEmpty := first.SourceRegion == 0; {

@@ -31,6 +31,7 @@ import (
 	"time"
 
 	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -187,12 +188,8 @@ func (m *Monitor) needsProbes() bool {
 func (m *Monitor) updateTypical() {
 	oldest := m.window.elapsed - reportLifetimePeriods*m.window.period
 	m.peers = slices.DeleteFunc(m.peers, func(p peer) bool { return p.at < oldest })
-	var delays []time.Duration
-	for _, p := range m.peers {
-		if p.delay > 0 {
-			delays = append(delays, p.delay)
-		}
-	}
+	hasDelay := func(p peer) bool { return p.delay > 0 }
+	delays := xslices.Select(m.peers, hasDelay, func(p peer) time.Duration { return p.delay })
 	if len(delays) > 0 {
 		slices.Sort(delays)
 		m.typical = delays[(len(delays)-1)/2]

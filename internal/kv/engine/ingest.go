@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"ordeal/internal/xslices"
 )
 
 // Ingestion adds the tables of a Staging to Pebble without rewriting them. It is atomic with a batch
@@ -73,10 +75,7 @@ func (e *Engine) ingest(names []string) error {
 	if err := e.backend.MakeDurable(IngestionActivity); err != nil {
 		return err
 	}
-	var paths []string
-	for _, name := range names {
-		paths = append(paths, e.path(name))
-	}
+	paths := xslices.Map(names, e.path)
 	defer e.cache.clear()
 	e.gaps.clear()
 	stats, err := e.db.(*pebble.DB).IngestWithStats(context.Background(), paths)

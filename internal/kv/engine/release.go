@@ -6,6 +6,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"ordeal/internal/kv/engine/wal"
+	"ordeal/internal/xslices"
 )
 
 // A log segment is released once Pebble has flushed its data and it holds no live entries. The
@@ -79,11 +80,8 @@ func (l *engineLog) releaseFlushed(marker uint64) []wal.Segment {
 
 // excessBytes returns the amount by which the size of segs exceeds twice their live entries. The
 // caller must hold the lock.
-func (l *engineLog) excessBytes(segs []wal.Segment, size func(wal.Segment) int64) (excess int64) {
-	for _, s := range segs {
-		excess += size(s) - 2*l.entries.liveBytes[s.Number]
-	}
-	return excess
+func (l *engineLog) excessBytes(segs []wal.Segment, size func(wal.Segment) int64) int64 {
+	return xslices.Sum(segs, func(s wal.Segment) int64 { return size(s) - 2*l.entries.liveBytes[s.Number] })
 }
 
 // afterSync runs one step of release if Pebble has flushed since the last call or work remains.

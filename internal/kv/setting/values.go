@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"ordeal/internal/xslices"
 )
 
 // Values maps the names of settings to their values, as text.
@@ -21,11 +23,7 @@ func Decode(text string) Values {
 
 // Encode returns the values as lines of the form NAME=VALUE, sorted by name.
 func (v Values) Encode() string {
-	var lines []string
-	for _, name := range v.Names() {
-		lines = append(lines, name+"="+v[name])
-	}
-	return strings.Join(lines, "\n")
+	return xslices.Join(v.Names(), "\n", func(name string) string { return name + "=" + v[name] })
 }
 
 // Names returns the names in ascending order.

@@ -43,12 +43,8 @@ func (s scope) memberIDAfter(removals int) int { return s.number() + removals*le
 // peer returns the store of $PEER, through which the node can join: the leader if that is known and
 // is another store, or else the first other store. A single store is its own peer.
 func (s scope) peer() *servers.Node {
-	for _, n := range append([]*servers.Node{s.node.Leader()}, s.node.Members()...) {
-		if n != nil && n.ID != s.node.ID {
-			return n
-		}
-	}
-	return s.node
+	candidates := append([]*servers.Node{s.node.Leader()}, s.node.Members()...)
+	return cmp.Or(xslices.Find(candidates, func(n *servers.Node) bool { return n != nil && n.ID != s.node.ID }), s.node)
 }
 
 // checkMembership validates the combination of the key bootstrap and the roles of the operations.

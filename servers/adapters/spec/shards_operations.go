@@ -200,10 +200,8 @@ var errNoReplica = errors.New("the shard has no replica")
 // preferably one that is running. It returns nil if the change names no node at all.
 func receiverOf(c servers.ShardChange) *servers.Node {
 	candidates := slices.Concat([]*servers.Node{c.Shard.Leader}, c.Shard.Replicas, []*servers.Node{c.From, c.To})
-	if i := slices.IndexFunc(candidates, func(n *servers.Node) bool { return n != nil && n.Up() }); i >= 0 {
-		return candidates[i]
-	}
-	return cmp.Or(candidates...)
+	running := xslices.Find(candidates, func(n *servers.Node) bool { return n != nil && n.Up() })
+	return cmp.Or(running, cmp.Or(candidates...))
 }
 
 // changeShard sends the calls of o for a change, until one fails. Of a move, it sends only step c.Step.

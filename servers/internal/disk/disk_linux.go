@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/simproc"
 	"ordeal/world"
 )
@@ -197,13 +198,9 @@ func (d *Disk) Settle() (Loss, error) {
 	return l, nil
 }
 
-// listFiles converts absolute paths to the form of Loss.Files, in place.
+// listFiles converts absolute paths to the form of Loss.Files.
 func (d *Disk) listFiles(paths []string) []string {
-	for i, path := range paths {
-		paths[i] = d.relative(path)
-	}
-	slices.Sort(paths)
-	paths = slices.Compact(paths)
+	paths = xslices.SortedSet(xslices.Map(paths, d.relative))
 	return paths[:min(len(paths), lossFilesMax)]
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/internal/nodelog"
 	"ordeal/internal/secret"
+	"ordeal/internal/xslices"
 	"ordeal/servers/internal/backend"
 	"ordeal/servers/internal/network"
 	"ordeal/servers/internal/simulated"
@@ -156,11 +157,7 @@ func (c *clientProcesses) AddReached(reached map[string]uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name := range c.Milestones {
-		var matches uint64
-		for _, p := range c.all {
-			matches += p.stderr.matches[name]
-		}
-		reached[name] += matches
+		reached[name] += xslices.Sum(c.all, func(p *Process) uint64 { return p.stderr.matches[name] })
 	}
 }
 

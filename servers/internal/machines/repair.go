@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/damage"
@@ -154,13 +155,10 @@ func (m *Machine) whileStopped(change func() error) error {
 }
 
 // Impaired implements target.Processes.
-func (s *processes) Impaired() (ids []world.NodeID) {
-	for _, m := range s.cluster.Stores() {
-		if m.impaired.Load() || m.CheckMember() != nil || s.cluster.resizer.isChanging(m) {
-			ids = append(ids, world.NodeID(m.ID))
-		}
-	}
-	return ids
+func (s *processes) Impaired() []world.NodeID {
+	return IDsOf(xslices.Filter(s.cluster.Stores(), func(m *Machine) bool {
+		return m.impaired.Load() || m.CheckMember() != nil || s.cluster.resizer.isChanging(m)
+	}))
 }
 
 // lacksData implements target.Traits.LacksData. Unlike Impaired, it omits a node that was wiped in

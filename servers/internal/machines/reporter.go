@@ -97,12 +97,8 @@ func (r *reporter) AddToSummary(sum *runs.Summary) {
 		})
 	}
 	for name, pattern := range milestones {
-		sum.Reached[name] += 0 // a client may have a state of the same name
-		for _, text := range texts {
-			if pattern.MatchString(text) {
-				sum.Reached[name]++
-			}
-		}
+		// A client may have a state of the same name.
+		sum.Reached[name] += uint64(xslices.Count(texts, pattern.MatchString))
 	}
 }
 

@@ -257,13 +257,8 @@ func (s *processes) Resume(id world.NodeID) (waiting uint64) {
 }
 
 // Survivors implements target.Processes.
-func (s *processes) Survivors() (ids []world.NodeID) {
-	for _, m := range s.cluster.nodes {
-		if m.isSurvivor() {
-			ids = append(ids, world.NodeID(m.ID))
-		}
-	}
-	return ids
+func (s *processes) Survivors() []world.NodeID {
+	return IDsOf(xslices.Filter(s.cluster.nodes, (*Machine).isSurvivor))
 }
 
 // RestartSurvivors implements target.Processes.

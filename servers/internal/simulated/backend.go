@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers/internal/backend"
 	"ordeal/servers/internal/network"
@@ -113,14 +114,9 @@ func (b *simulatedBackend) CutPower(p backend.Program, f world.DiskFault, acked 
 	}
 	resp, _ := b.call(request{Do: doCutPower, Node: b.id}) // cannot fail
 	b.lost = resp.Lost
-	relative := func(files []string) []string {
-		for i, file := range files {
-			files[i] = simproc.NameOnDisk(file, b.dir)
-		}
-		return files
-	}
-	b.lostFiles = relative(resp.LostFiles)
-	b.unforgiven = relative(resp.Unforgiven)
+	relative := func(file string) string { return simproc.NameOnDisk(file, b.dir) }
+	b.lostFiles = xslices.Map(resp.LostFiles, relative)
+	b.unforgiven = xslices.Map(resp.Unforgiven, relative)
 }
 
 // AwaitTrap implements backend.Backend. The path in its result is relative to the node's directory.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"ordeal/checker/report"
+	"ordeal/internal/xslices"
 )
 
 // requestLine matches the start of a connection of HTTP/1.
@@ -142,12 +143,7 @@ func eachFrame(s *stream, offset int, visit func(*packet, http2.Frame)) {
 
 // headerValue returns the value of a header, or "".
 func headerValue(headers *http2.MetaHeadersFrame, name string) string {
-	for _, field := range headers.RegularFields() {
-		if field.Name == name {
-			return field.Value
-		}
-	}
-	return ""
+	return xslices.Find(headers.RegularFields(), func(f hpack.HeaderField) bool { return f.Name == name }).Value
 }
 
 // addRequestData emits the requests that some data completes.

@@ -6,10 +6,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"ordeal/internal/load"
+	"ordeal/internal/xslices"
 	"ordeal/system/client"
 )
 
@@ -194,16 +196,8 @@ func (l *ledger) checkPair(key, value []byte) error {
 
 // countNonzero returns the number of nonzero elements, and the index of the first.
 func countNonzero(sizes []uint32) (count, first int) {
-	for i, size := range sizes {
-		if size == 0 {
-			continue
-		}
-		if count == 0 {
-			first = i
-		}
-		count++
-	}
-	return count, first
+	isNonzero := func(size uint32) bool { return size != 0 }
+	return xslices.Count(sizes, isNonzero), max(0, slices.IndexFunc(sizes, isNonzero))
 }
 
 // verifySample reads the latest count writes and as many random ones, if they were acknowledged.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ordeal/internal/load"
+	"ordeal/internal/xslices"
 )
 
 const (
@@ -237,23 +238,15 @@ func snapshotsIn(path string) (regions []uint64, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, entry := range entries {
-		if entry.Message == snapshotApplied {
-			regions = append(regions, entry.Region)
-		}
-	}
-	return regions, nil
+	isSnapshot := func(entry logEntry) bool { return entry.Message == snapshotApplied }
+	return xslices.Select(entries, isSnapshot, func(entry logEntry) uint64 { return entry.Region }), nil
 }
 
 // loseZone kills the stores and the PD member of one zone, checks that the cluster still serves,
 // and starts them again.
 func (e *experiment) loseZone(ctx context.Context, writer *steadyWriter) error {
-	lost := []*node{e.pds[0]}
-	for _, n := range e.stores {
-		if n.zone == e.stores[0].zone {
-			lost = append(lost, n)
-		}
-	}
+	zone := xslices.Filter(e.stores, func(n *node) bool { return n.zone == e.stores[0].zone })
+	lost := append([]*node{e.pds[0]}, zone...)
 	for _, n := range lost {
 		if err := n.Stop(syscall.SIGKILL, stopTimeout); err != nil {
 			return err

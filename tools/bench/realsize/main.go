@@ -28,6 +28,7 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/daemon/local"
+	"ordeal/internal/xslices"
 )
 
 const mib = 1 << 20
@@ -290,10 +291,7 @@ func runExperiment(ctx context.Context, o options, s scenario, side, program str
 	garbage := []string{dir}
 	if e.err != nil {
 		progress("%s: %v; the logs are in %s", s.name, e.err, dir)
-		garbage = nil
-		for _, n := range slices.Concat(c.pds, c.stores) {
-			garbage = append(garbage, n.Dir)
-		}
+		garbage = xslices.Map(slices.Concat(c.pds, c.stores), func(n *node) string { return n.Dir })
 	}
 	if o.keepDir != "" {
 		garbage = nil

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ordeal/internal/xslices"
 )
 
 const (
@@ -116,13 +118,8 @@ func (v view) checkSpread(regions, stores int) error {
 }
 
 // orphans returns the regions whose leader is unknown or on the given store.
-func (v view) orphans(store uint64) (found []regionView) {
-	for _, r := range v.Regions {
-		if r.Leader == 0 || r.Leader == store {
-			found = append(found, r)
-		}
-	}
-	return found
+func (v view) orphans(store uint64) []regionView {
+	return xslices.Filter(v.Regions, func(r regionView) bool { return r.Leader == 0 || r.Leader == store })
 }
 
 // awaitQuiescence waits until the cluster is balanced and asleep at every poll for settleTime. It

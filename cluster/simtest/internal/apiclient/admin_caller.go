@@ -112,13 +112,9 @@ func (c *AdminCaller) Next(p world.Proc, turn calls.Turn, preferred ...uint64) (
 }
 
 // StuckJoints returns the IDs of the regions whose joint configurations may not end by themselves.
-func (c *AdminCaller) StuckJoints() (ids []uint64) {
-	for _, r := range c.Env.Cluster.Regions() {
-		if r.Joint && slices.Contains(c.explicit, r.ID) {
-			ids = append(ids, r.ID)
-		}
-	}
-	return ids
+func (c *AdminCaller) StuckJoints() []uint64 {
+	isStuck := func(r target.Region) bool { return r.Joint && slices.Contains(c.explicit, r.ID) }
+	return xslices.Select(c.Env.Cluster.Regions(), isStuck, func(r target.Region) uint64 { return r.ID })
 }
 
 // MayEnterJoint reports whether a region that was asked to stay in a joint configuration has no

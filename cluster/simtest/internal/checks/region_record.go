@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -261,11 +262,8 @@ func (h *regionRecord) watchIncidents() {
 }
 
 // changesOf returns the steps of the changes of a key's regions within [from, to].
-func (h *regionRecord) changesOf(key []byte, from, to world.Time) (all []regionChange) {
-	for _, c := range h.changes {
-		if key != nil && from <= c.at && c.at <= to && region.Contains(c.region, key) {
-			all = append(all, c)
-		}
-	}
-	return all
+func (h *regionRecord) changesOf(key []byte, from, to world.Time) []regionChange {
+	return xslices.Filter(h.changes, func(c regionChange) bool {
+		return key != nil && from <= c.at && c.at <= to && region.Contains(c.region, key)
+	})
 }

@@ -25,6 +25,7 @@ import (
 
 	"ordeal/checker/health"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -181,10 +182,7 @@ func Judge(log []Reaction, model *health.Model, limits Limits) (result Result) {
 			s.Since = max(s.Since, r.UsedAt)
 		}
 		s.Count = bySubject[r.subject()].countAfter(s.Since)
-		causes := 0
-		for _, cause := range rule.causes {
-			causes += byKind[cause].countAfter(s.Since)
-		}
+		causes := xslices.Sum(rule.causes, func(cause Kind) int { return byKind[cause].countAfter(s.Since) })
 		retry := limits.Retry
 		if r.Kind == LeaderOperator {
 			retry = limits.OperatorRetry

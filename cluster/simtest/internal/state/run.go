@@ -99,15 +99,9 @@ func (rs *Run) SendTime(bytes uint64) time.Duration {
 	return time.Duration(ticks) * rs.Knobs.Store.TickInterval
 }
 
-// FindRegion returns the current state of a region and its index, or the zero region and -1.
-// The index is the position in key order, by which faults address regions.
-func (rs *Run) FindRegion(id uint64) (target.Region, int) {
-	for i, g := range rs.Cluster.Regions() {
-		if g.ID == id {
-			return g, i
-		}
-	}
-	return target.Region{}, -1
+// FindRegion returns the current state of a region, or the zero region.
+func (rs *Run) FindRegion(id uint64) target.Region {
+	return xslices.Find(rs.Cluster.Regions(), func(g target.Region) bool { return g.ID == id })
 }
 
 // BusiestStore returns the store that leads the most regions, or 0 if no region has a leader.

@@ -130,7 +130,7 @@ func (d *disaster) spreadRegion() {
 		}
 		_, _ = d.Cluster.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 		for _, n := range slices.Concat(missingOn(survivors), missingOn(d.failed)) {
-			current, _ := d.FindRegion(g.ID)
+			current := d.FindRegion(g.ID)
 			sc.Step.Injector().Inject(p, sc.Action, catalog.AddOn(d.Cluster, current, n))
 		}
 	})

@@ -57,7 +57,7 @@ func startLateCommits(tx *checks.Transactions, step *harness.StepRun) {
 				leader := due[0]
 				due = due[1:]
 				number := 1 + int(p.Now().Sub(began)/lateCommitSlot)
-				if g, _ := tx.FindRegion(leader.Region); g.Leader == leader.Store && step.Performs(number) {
+				if g := tx.FindRegion(leader.Region); g.Leader == leader.Store && step.Performs(number) {
 					commitLate(tx, p, step, number, g)
 				}
 			}

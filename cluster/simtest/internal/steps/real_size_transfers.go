@@ -173,13 +173,9 @@ func (ts *transfers) onOperatorEnded(e pd.OperatorEnded) {
 
 // neededBy returns the bytes that were necessary for the transfers to a store that have been active
 // since the given time.
-func (ts *transfers) neededBy(store world.NodeID, since world.Time) (bytes uint64) {
-	for _, t := range ts.all {
-		if t.Store == store && t.lastChunk >= since {
-			bytes += t.needed
-		}
-	}
-	return bytes
+func (ts *transfers) neededBy(store world.NodeID, since world.Time) uint64 {
+	active := xslices.Filter(ts.all, func(t *transfer) bool { return t.Store == store && t.lastChunk >= since })
+	return xslices.Sum(active, func(t *transfer) uint64 { return t.needed })
 }
 
 // movesTo returns the number of transfers to a store.

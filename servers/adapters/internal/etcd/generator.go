@@ -112,10 +112,7 @@ func (c *call) raisesAlarm() bool {
 
 // parameters describes the requests and the account.
 func (c *call) parameters() string {
-	var all []string
-	for _, r := range c.requests {
-		all = append(all, apigen.Text{Message: r}.String())
-	}
+	all := xslices.Map(c.requests, func(r proto.Message) string { return apigen.Text{Message: r}.String() })
 	if c.account != root {
 		all = append(all, "as "+c.account)
 	}
@@ -128,8 +125,7 @@ func (c *call) objects() []string {
 	for _, claim := range slices.Concat(requirementsOf(c.request()), effectsOf(c.request())) {
 		names = append(names, claim.Object)
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return xslices.SortedSet(names)
 }
 
 // String describes the call for a failure.

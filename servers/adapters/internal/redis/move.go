@@ -126,8 +126,7 @@ func repair(ctx context.Context, all []server) error {
 	for _, s := range all {
 		open = slices.AppendSeq(slices.AppendSeq(open, maps.Keys(s.self.migrating)), maps.Keys(s.self.importing))
 	}
-	slices.Sort(open)
-	for _, slot := range slices.Compact(open) {
+	for _, slot := range xslices.SortedSet(open) {
 		if err := closeSlot(ctx, all, slot); err != nil {
 			return err
 		}
