@@ -13,14 +13,12 @@ import (
 
 // hashesCommand is `ordeal hashes`. It is hidden, because only contributors need it.
 var hashesCommand = searchCommand{
-	subcommand: subcommand{
-		name:   "hashes",
-		short:  "Print the workload, seed and trace hash of runs of the built-in store, without writing files",
-		hidden: true,
-		details: "The runs are printed in order, whatever their verdicts. If two builds print the same hashes, the\n" +
-			"change between them has altered none of these runs.",
-		examples: "  ordeal hashes -workload=all -seeds=3",
-	},
+	name:   "hashes",
+	short:  "Print the workload, seed and trace hash of runs of the built-in store, without writing files",
+	hidden: true,
+	details: "The runs are printed in order, whatever their verdicts. If two builds print the same hashes, the\n" +
+		"change between them has altered none of these runs.",
+	examples:  "  ordeal hashes -workload=all -seeds=3",
 	configure: configureHashes,
 }
 

@@ -17,11 +17,10 @@ var mergeFlag = regexp.MustCompile(`^--?merge(=true)?$`)
 
 // nightlyCommand is `ordeal nightly`.
 var nightlyCommand = searchCommand{
-	subcommand: subcommand{
-		name:  "nightly",
-		args:  "[SYSTEM]",
-		short: "Test new seeds for hours, on one or more machines, and merge the results",
-		details: `Without SYSTEM, the command tests the server of ./ordeal.yaml or, without that file, the built-in
+	name:  "nightly",
+	args:  "[SYSTEM]",
+	short: "Test new seeds for hours, on one or more machines, and merge the results",
+	details: `Without SYSTEM, the command tests the server of ./ordeal.yaml or, without that file, the built-in
 store, like ` + "`ordeal run`. SYSTEM is builtin for that store, or any system of `ordeal test`" + `, such as
 etcd. A Go server runs in simulated time by default.
 The flags and their defaults depend on the system: ` + "`ordeal help nightly SYSTEM`" + ` lists its own.
@@ -30,12 +29,11 @@ A shard is one machine's share of the seeds, and writes to its own subdirectory 
 shards do not share -out, copy their subdirectories into one directory before using -merge.
 Repeating the command resumes an interrupted run or, if the run has finished, starts a new one with
 the next seeds.`,
-		examples: `  ordeal nightly -for=8h
+	examples: `  ordeal nightly -for=8h
   ordeal nightly -for=8h -shard=3/10     # the fourth of ten shards, which have disjoint seeds
   ordeal nightly -merge                  # one report, JUnit file and exit code for all shards
   ordeal nightly etcd@v3.5.4 -nemesis=partition,kill`,
-		hiddenFlags: contributorFlags,
-	},
+	hiddenFlags: contributorFlags,
 	defaultSystem: func(args []string) string {
 		// A merge runs nothing, so it must not depend on the file or on the secrets that the file needs.
 		if adapters.File(".") == "" || slices.ContainsFunc(args, mergeFlag.MatchString) {

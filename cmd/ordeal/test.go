@@ -23,11 +23,10 @@ import (
 
 // testCommand is `ordeal test`.
 var testCommand = searchCommand{
-	subcommand: subcommand{
-		name:  "test",
-		args:  "[SYSTEM]",
-		short: "Test your server or a bundled system under faults, in simulated or in real time",
-		details: `Without SYSTEM, the command tests the server that ./ordeal.yaml describes; see ` + "`ordeal init`" + `.
+	name:  "test",
+	args:  "[SYSTEM]",
+	short: "Test your server or a bundled system under faults, in simulated or in real time",
+	details: `Without SYSTEM, the command tests the server that ./ordeal.yaml describes; see ` + "`ordeal init`" + `.
 Such a server runs in simulated time by default if it is built from Go source. SYSTEM is one of
 etcd, nats, ordeal, postgres, redis, redis-cluster, zookeeper; a YAML file; or a directory, such as
 ./mine, with an ordeal.yaml or with an adapter in Go. For a server that is built from Go source,
@@ -37,13 +36,12 @@ depend on the system: ` + "`ordeal help test SYSTEM`" + ` lists those of a syste
 Without -seed, -seeds, -duration, -schedule, -repeat, -for or -until-fail, the command starts new
 runs for a minute, and until every workload has had one. In real time, a run takes about a minute
 itself. The command stops at the first failure.`,
-		examples: `  ordeal test -until-fail
+	examples: `  ordeal test -until-fail
   ordeal test etcd@v3.5.4 -nodes=1
   ordeal test etcd@v3.6.17 -upgrade-to=v3.7.4 -simulated
   ordeal test .@v1.2.0 -upgrade-to=.
   ordeal test redis -nemesis=partition
   ordeal test postgres -workload=txn`,
-	},
 	defaultSystem: func([]string) string { return "." },
 	configure: func(d *cli.Command, _ string) func() {
 		d.ReplayCommand = replayAnywhere

@@ -21,34 +21,28 @@ type PDKind struct {
 // PDAlone lists the kinds of steps of the workload pd, which run in a random order.
 var PDAlone = []PDKind{
 	{
-		StepKind: harness.StepKind{
-			Name:      "pd-mock-stores",
-			About:     "mock stores report rare states to PD, and then calm down until PD has finished its work",
-			PerRun:    8,
-			Uses:      pdcheck.StoreVariants,
-			Selective: true,
-		},
-		Perform: pdcheck.Exercise,
+		Name:      "pd-mock-stores",
+		About:     "mock stores report rare states to PD, and then calm down until PD has finished its work",
+		PerRun:    8,
+		Uses:      pdcheck.StoreVariants,
+		Selective: true,
+		Perform:   pdcheck.Exercise,
 	},
 	{
-		StepKind: harness.StepKind{
-			Name:      "pd-mock-members",
-			About:     "a PD member among mock members receives changes that a real group would not survive",
-			PerRun:    5,
-			Uses:      pdcheck.GroupVariants,
-			Selective: true,
-		},
-		Perform: pdcheck.ExerciseGroup,
+		Name:      "pd-mock-members",
+		About:     "a PD member among mock members receives changes that a real group would not survive",
+		PerRun:    5,
+		Uses:      pdcheck.GroupVariants,
+		Selective: true,
+		Perform:   pdcheck.ExerciseGroup,
 	},
 	{
-		StepKind: harness.StepKind{
-			Name:      "pd-registry",
-			About:     "PD receives the generated calls that would damage a real cluster",
-			PerRun:    3,
-			Uses:      apiclient.RegistryVariants,
-			Selective: true,
-		},
-		Perform: checkRegistry,
+		Name:      "pd-registry",
+		About:     "PD receives the generated calls that would damage a real cluster",
+		PerRun:    3,
+		Uses:      apiclient.RegistryVariants,
+		Selective: true,
+		Perform:   checkRegistry,
 	},
 }
 
