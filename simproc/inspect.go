@@ -1,6 +1,7 @@
 package simproc
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -106,9 +107,7 @@ func (n *Node) awaitDebugger(attach Attacher) {
 	if err == nil {
 		_, err = n.awaitInspection()
 	}
-	if n.w.err == nil {
-		n.w.err = err
-	}
+	n.w.err = cmp.Or(n.w.err, err)
 }
 
 // PacketKind is the kind of a Packet.

@@ -256,10 +256,7 @@ func (n *Node) stop(reason string) {
 		n.hangDump = p.readDump()
 	}
 	n.forwardOutput()
-	n.exitStatus = status
-	if reason != "" {
-		n.exitStatus = reason
-	}
+	n.exitStatus = cmp.Or(reason, status)
 	n.w.logEvent("%s exited: %s", n.name, n.exitStatus)
 
 	n.run = nil

@@ -1,6 +1,7 @@
 package workloads
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -76,9 +77,7 @@ func (k Knobs) WithRandomData(r *rand.Rand, valueBytesMax int) Knobs {
 	if k.LargeValueMax == 0 && k.ValueMax == 0 {
 		k.LargeValueMax = largeMax
 	}
-	if k.WaveKeys == 0 {
-		k.WaveKeys = waveKeys
-	}
+	k.WaveKeys = cmp.Or(k.WaveKeys, waveKeys)
 	if k.PauseEvery == 0 && idles {
 		k.PauseEvery = idlePeriod
 		k.PauseFor = idlePeriod / idleDivisor

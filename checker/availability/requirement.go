@@ -1,6 +1,7 @@
 package availability
 
 import (
+	"cmp"
 	"slices"
 
 	"ordeal/checker/health"
@@ -195,10 +196,7 @@ func (req requirement) excuseFor(r *request) (reason string) {
 	if e := req.major.ClientEffect(r.client, r.invoked, r.returned); e != nil {
 		return e.Reason
 	}
-	asked := r.asked
-	if asked == 0 {
-		asked = r.through
-	}
+	asked := cmp.Or(r.asked, r.through)
 	if h := req.major.At(r.invoked).StateOf(asked); h.Condition >= health.Obstructive {
 		return h.Cause.Reason
 	}

@@ -87,9 +87,7 @@ func resolveWrites(ops []Op) (first *checker.Violation) {
 
 	if first != nil {
 		first.Check = Store.checkName()
-		if first.Guarantee == "" {
-			first.Guarantee = Store.guarantee()
-		}
+		first.Guarantee = cmp.Or(first.Guarantee, Store.guarantee())
 	}
 	return first
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"io"
 	"os"
@@ -25,9 +26,7 @@ func (c *checkArgs) trySuggestion(flags []string) ([]string, error) {
 		if err == nil {
 			return pending[0], nil
 		}
-		if refusal == nil {
-			refusal = err
-		}
+		refusal = cmp.Or(refusal, err)
 		pending = append(next, pending[1:]...)
 	}
 	return nil, refusal

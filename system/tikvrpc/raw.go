@@ -2,6 +2,7 @@ package tikvrpc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"hash/crc64"
@@ -146,9 +147,7 @@ func (s *Store) batchDelete(ctx context.Context, req *kvrpcpb.RawBatchDeleteRequ
 		if e := one.GetRegionError(); e != nil && (all.RegionError == nil || e.GetUndeterminedResult() != nil) {
 			all.RegionError = e
 		}
-		if one.GetError() != "" {
-			all.Error = one.GetError()
-		}
+		all.Error = cmp.Or(one.GetError(), all.Error)
 	}
 	return all
 }

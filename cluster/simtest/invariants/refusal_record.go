@@ -1,6 +1,7 @@
 package invariants
 
 import (
+	"cmp"
 	"maps"
 
 	"ordeal/internal/kv/event"
@@ -122,9 +123,7 @@ func (pc *preconditions) trackLeadership() {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			r.hasSteppedDown, r.isTransferring = false, false
 			r.followers = map[uint64]*followerRecord{}
-			if r.firstTermLed == 0 {
-				r.firstTermLed = e.Term
-			}
+			r.firstTermLed = cmp.Or(r.firstTermLed, e.Term)
 		}
 	})
 	event.On(&pc.LeaderChanged, func(e event.LeaderChanged) {

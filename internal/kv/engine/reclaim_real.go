@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,9 +185,7 @@ func (r *reclaimer) compactTables(p pass) (firstErr error) {
 		}
 		after = spans[i].start
 		err = r.compact(spans[i])
-		if firstErr == nil {
-			firstErr = err
-		}
+		firstErr = cmp.Or(firstErr, err)
 	}
 	r.failure = nil
 	if firstErr != nil {

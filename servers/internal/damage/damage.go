@@ -68,10 +68,7 @@ func eligibleFiles(t servers.Tolerances, dir string, f target.DataFault, rng *ra
 		}
 
 		kind := numberPattern.ReplaceAllString(name, "")
-		kindRank := float64(rng.Uint32())
-		if kinds[kind] == 0 {
-			kinds[kind] = kindRank
-		}
+		kinds[kind] = cmp.Or(kinds[kind], float64(rng.Uint32()))
 		names = append(names, name)
 		rank[name] = kinds[kind] + rng.Float64()
 		info, err := e.Info()

@@ -99,9 +99,7 @@ func (c *exitCauses) resetCauses() {
 func (m *Machine) recordPowerLoss() {
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
-	if m.untilWiped == "" {
-		m.untilWiped = m.failedSync
-	}
+	m.untilWiped = cmp.Or(m.untilWiped, m.failedSync)
 }
 
 // diskCause returns the fault because of which the node cannot trust its disk, or "". c.causesMu

@@ -1,6 +1,7 @@
 package simulated
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -120,9 +121,7 @@ func (h *Host) onVisit(node world.NodeID, reported simproc.Visit) (verdict simpr
 			h.updateWatches(waiting.Nodes)
 			return simproc.Verdict{Hold: waiting.ID}
 		}
-		if verdict.Mute == 0 {
-			verdict.Mute = again
-		}
+		verdict.Mute = cmp.Or(verdict.Mute, again)
 	}
 	return verdict
 }

@@ -3,6 +3,7 @@ package traffic
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"io"
 	"net/http"
@@ -153,9 +154,7 @@ func (c *call) addRequestData(p *packet, data []byte, emit emitter) {
 		if !isRaft {
 			m = c.describe("", body)
 		}
-		if c.about == "" {
-			c.about = m.About
-		}
+		c.about = cmp.Or(c.about, m.About)
 		if m.Text != "" {
 			emit(p, m)
 		}

@@ -8,6 +8,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -281,10 +282,7 @@ func runExperiment(ctx context.Context, o options, s scenario, side, program str
 	ctx, fail := context.WithCancelCause(ctx)
 	c := &cluster{program: program, txn: s.txn, dir: dir, host: host, fail: fail}
 	e := &experiment{options: o, cluster: c, ledger: &ledger{sequential: o.sequential}}
-	e.err = s.run(e, ctx)
-	if e.err == nil {
-		e.err = context.Cause(ctx)
-	}
+	e.err = cmp.Or(s.run(e, ctx), context.Cause(ctx))
 	fail(nil)
 	c.close()
 

@@ -390,8 +390,6 @@ func summarize(errs ...*kv.KeyError) {
 				last = string(f.Name())
 			}
 		}
-		if last != "" {
-			e.Abort = last
-		}
+		e.Abort = cmp.Or(last, e.Abort)
 	}
 }

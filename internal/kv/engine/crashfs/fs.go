@@ -384,9 +384,7 @@ func (fs *FS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	if fs.fault.Full {
 		u.AvailBytes = 0
 	}
-	if fs.freeBytes != 0 {
-		u.AvailBytes = fs.freeBytes
-	}
+	u.AvailBytes = cmp.Or(fs.freeBytes, u.AvailBytes)
 	return u, nil
 }
 

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -51,10 +52,7 @@ func (r *router) close() {
 // rejects one command, and not the earlier ones.
 func (r *router) follow(key string, attempt func(*link) error) error {
 	slot := slotOf(key)
-	l := r.owners[slot]
-	if l == nil {
-		l = r.home
-	}
+	l := cmp.Or(r.owners[slot], r.home)
 	r.first = l
 	for redirects := 0; ; redirects++ {
 		r.last = l
