@@ -56,9 +56,6 @@ type NetConfig struct {
 	// Duplicate is the probability that a one-way message arrives twice. Requests and replies never
 	// do.
 	Duplicate float64
-	// Late is the maximum additional delay of a duplicate, as if it had been queued during a
-	// network outage. If it is 0, duplicates have the normal latency.
-	Late time.Duration
 	// Reorder is the probability that a message, request or reply may overtake earlier ones.
 	Reorder float64
 }
@@ -128,7 +125,6 @@ func (c NetConfig) mustBeValid() {
 	mustBeProbability("Net.Loss", c.Loss)
 	mustBeProbability("Net.Duplicate", c.Duplicate)
 	mustBeProbability("Net.Reorder", c.Reorder)
-	mustBeRange("Net.Late", 0, c.Late)
 	mustBeRange("Net.Latency", c.LatencyMin, c.LatencyMax)
 	if c.Tail > 0 {
 		mustBeRange("Net.LatencyTail", c.LatencyMax, c.LatencyTail)

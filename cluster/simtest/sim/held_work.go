@@ -8,7 +8,6 @@ import (
 
 // heldWork is the component of [Sim] that keeps stores from applying entries.
 type heldWork struct {
-	sim *Sim
 	// applyHolds lists the active holds of HoldApply.
 	applyHolds []*applyHold
 }

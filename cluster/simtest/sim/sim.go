@@ -111,7 +111,6 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.replacements = replacements{sim: c}
 	c.reconfigurations = reconfigurations{sim: c, changes: map[world.NodeID][]cluster.Change{}}
 	c.damage = damage{sim: c}
-	c.heldWork = heldWork{sim: c}
 	c.workCosts = workCosts{sim: c}
 	c.machineFaults = machineFaults{sim: c, failedOps: map[world.NodeID]uint64{}}
 	c.failpoints = failpoints{sim: c}
