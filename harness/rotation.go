@@ -83,7 +83,7 @@ func (ro *rotation) rotateRegion(key []byte) error {
 		var voter world.NodeID
 		err := ro.step.call(func(p world.Proc) {
 			region = in.RegionAt(key)
-			missing = xslices.Difference(in.RunningVoters(region), served)
+			missing = xslices.Difference(target.UpOnly(in.Target, region.Voters()), served)
 			if voter = nextVoter(missing, turns, region.Leader); voter != 0 {
 				region = in.MakeLeader(p, key, voter)
 			}

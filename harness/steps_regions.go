@@ -111,7 +111,7 @@ const handoverVisits = 6
 // times per election time.
 func (r *StepRun) runOnRegion(visits int) error {
 	in := r.Injector()
-	if region := in.RegionByIndex(regionOf(r.Step)); visits > 0 && region.ID != 0 {
+	if region := target.RegionAt(in.Target, regionOf(r.Step)); visits > 0 && region.ID != 0 {
 		visit := target.Visit{Pause: in.Election / time.Duration(visits), ReadOnly: r.Schedule.FavorsStraggler()}
 		defer in.Visit(visit, region)()
 	}

@@ -79,15 +79,6 @@ type Injection struct {
 // Accepted reports whether the fault was injected, and the system has accepted all of its commands.
 func (i Injection) Accepted() bool { return i.Skipped == "" && i.Err == nil }
 
-// Description describes the fault as a predicate, such as "splits region 7". It returns "" if the fault
-// was not recorded.
-func (i Injection) Description() string {
-	if i.row == nil {
-		return ""
-	}
-	return i.row.Record().Description
-}
-
 // Heal ends the fault. It does nothing if the fault has
 // no duration, was skipped, or has ended. The error, such as that of a restart, is also recorded. A step
 // may ignore it if the run heals the system later.
@@ -184,12 +175,6 @@ func (in *Injector) Visit(v target.Visit, regions ...target.Region) (leave func(
 
 // Regions returns the target's current regions, sorted by start key.
 func (in *Injector) Regions() []target.Region { return target.RegionsOf(in.Target) }
-
-// RegionByIndex returns the region that a fault selects with the given index, or the zero Region if there
-// is none.
-func (in *Injector) RegionByIndex(index uint64) target.Region {
-	return target.RegionAt(in.Target, index)
-}
 
 // RegionAt returns the region that now contains a boundary. Its ID is 0 if there is none, as between the
 // halves of a split.

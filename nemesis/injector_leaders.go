@@ -23,18 +23,13 @@ const (
 	leaderElections = 2
 )
 
-// RunningVoters returns the stores that are up and have a voter of r.
-func (in *Injector) RunningVoters(r target.Region) []world.NodeID {
-	return target.UpOnly(in.Target, r.Voters())
-}
-
 // MakeLeader transfers the leadership of the region at a key to a store, unless that store leads
 // already. It returns the region as it is afterward. Its leader is another store, or none, if the
 // transfers have failed or the store has no voter.
 func (in *Injector) MakeLeader(p world.Proc, key []byte, store world.NodeID) target.Region {
 	r := in.awaitAnyLeader(p, key)
 	for range leaderTransfersMax {
-		if r.Leader == store || !slices.Contains(in.RunningVoters(r), store) || in.Failed() {
+		if r.Leader == store || !slices.Contains(target.UpOnly(in.Target, r.Voters()), store) || in.Failed() {
 			break
 		}
 		if transfer := in.Inject(p, 0 /* action */, catalog.TransferTo(in.Target, r, store)); !transfer.TookEffect {

@@ -249,8 +249,7 @@ func decommissionLost(p world.Proc, t target.Target, within time.Duration) (evid
 // listed once.
 func departedStores(t target.Target) []world.NodeID {
 	decommissioned := target.DecommissionedStores(t)
-	onlyLost := xslices.Difference(LostStores(t), decommissioned)
-	return append(onlyLost, decommissioned...)
+	return append(xslices.Difference(LostStores(t), decommissioned), decommissioned...)
 }
 
 func randomWipe(d *fault.Dice) fault.Fault {

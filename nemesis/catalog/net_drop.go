@@ -14,9 +14,6 @@ import (
 // MessageDrop is the fault that drops the selected messages.
 type MessageDrop target.DropSelector
 
-// DropNthMax is the highest value of MessageDrop.Nth.
-const DropNthMax = 1000
-
 // LogMessages is the type of the messages that replicate a log.
 const LogMessages = "MsgApp"
 

@@ -3,10 +3,10 @@ package catalog
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -246,13 +246,8 @@ func describeChanges(t target.Target, nodes []world.NodeID, changes []target.Set
 	var texts []string
 	nodesByText := map[string][]world.NodeID{}
 	for _, n := range nodes {
-		var own []string
-		for _, c := range changes {
-			if c.Node == n {
-				own = append(own, c.String())
-			}
-		}
-		text := strings.Join(own, ", ")
+		own := xslices.Filter(changes, func(c target.SettingChange) bool { return c.Node == n })
+		text := xslices.Join(own, ", ", target.SettingChange.String)
 		if !slices.Contains(texts, text) {
 			texts = append(texts, text)
 		}

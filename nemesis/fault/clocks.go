@@ -13,40 +13,25 @@ import (
 // clocks. That moves some clocks back, and another correct system may then wait until they have passed
 // the latest time that any has shown. The wait can last for hours, so Table.AdvanceClocks skips it.
 
-// wallClocks holds the state of the wall clocks of a run. Table.mu guards it.
-type wallClocks struct {
-	// offsets holds the offset of each node's clock from the true time, which AdvanceClocks moves too.
-	offsets map[world.NodeID]time.Duration
-	// latest is the latest time that any clock had shown at its last jump.
-	latest world.Time
-	// owner is the fault that has made the last jump.
-	owner *Row
-	// correctedAt is when HealAll corrected the clocks. It is 0 if a clock has jumped since.
-	correctedAt world.Time
-	// exits counts the times that a node has stopped by itself since then.
-	exits int
-}
-
 // refusedStartsMin is the number of such exits that suggests a refusal to run with a clock that was set back.
 const refusedStartsMin = 3
 
 // JumpWallClock moves the wall clock of a node. Only Table.EndAll corrects it.
 func (s *Scope) JumpWallClock(n world.NodeID, by time.Duration) error {
 	row := s.row
-	row.table.locked(func() { row.table.clocks.owner = row })
+	row.table.locked(func() { row.table.clockOwner = row })
 	return row.table.moveWallClock(n, by)
 }
 
 // moveWallClock moves the wall clock of a node, and records its offset.
 func (tb *Table) moveWallClock(n world.NodeID, by time.Duration) error {
 	tb.locked(func() {
-		c := &tb.clocks
-		if c.offsets == nil {
-			c.offsets = map[world.NodeID]time.Duration{}
+		if tb.clockOffsets == nil {
+			tb.clockOffsets = map[world.NodeID]time.Duration{}
 		}
-		c.latest = max(c.latest, tb.now().Add(c.offsets[n]))
-		c.offsets[n] += by
-		c.correctedAt = 0
+		tb.latestClock = max(tb.latestClock, tb.now().Add(tb.clockOffsets[n]))
+		tb.clockOffsets[n] += by
+		tb.correctedAt = 0
 	})
 	return target.Capability[target.WallClocks](tb.target).JumpWallClock(n, by)
 }
@@ -54,15 +39,15 @@ func (tb *Table) moveWallClock(n world.NodeID, by time.Duration) error {
 // correctClocks sets each wall clock to the true time.
 func (tb *Table) correctClocks() {
 	var offsets map[world.NodeID]time.Duration
-	tb.locked(func() { offsets = maps.Clone(tb.clocks.offsets) })
+	tb.locked(func() { offsets = maps.Clone(tb.clockOffsets) })
 	for _, n := range slices.Sorted(maps.Keys(offsets)) {
 		if offsets[n] != 0 {
 			_ = tb.moveWallClock(n, -offsets[n]) // fails only without a process, and the next one has the offset
 		}
 	}
 	tb.locked(func() {
-		if tb.clocks.correctedAt == 0 {
-			tb.clocks.correctedAt, tb.clocks.exits = tb.now(), 0
+		if tb.correctedAt == 0 {
+			tb.correctedAt, tb.exits = tb.now(), 0
 		}
 	})
 }
@@ -72,7 +57,7 @@ func (tb *Table) correctClocks() {
 func (tb *Table) HasSetBackClocks() bool {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	return tb.clocks.correctedAt != 0 && tb.clocks.latest > tb.clocks.correctedAt
+	return tb.correctedAt != 0 && tb.latestClock > tb.correctedAt
 }
 
 // AdvanceClocks moves all wall clocks past the latest time that any has shown, and records them as
@@ -85,16 +70,16 @@ func (tb *Table) AdvanceClocks() bool {
 	nodes := slices.Concat(target.PDsOf(tb.target), target.StoresOf(tb.target))
 	var lead time.Duration
 	tb.locked(func() {
-		c, now := &tb.clocks, tb.now()
-		if c.correctedAt == 0 { // a concurrent call was first
+		now := tb.now()
+		if tb.correctedAt == 0 { // a concurrent call was first
 			return
 		}
 		for _, n := range nodes {
-			i := c.owner.beginImpairment(Subject{Kind: world.ClockChanged, Node: n})
-			i.FromS, i.ToS = c.correctedAt.Seconds(), min(now, c.latest).Seconds()
-			growDelay(i, c.latest.Sub(c.correctedAt))
+			i := tb.clockOwner.beginImpairment(Subject{Kind: world.ClockChanged, Node: n})
+			i.FromS, i.ToS = tb.correctedAt.Seconds(), min(now, tb.latestClock).Seconds()
+			growDelay(i, tb.latestClock.Sub(tb.correctedAt))
 		}
-		lead, c.latest, c.correctedAt = c.latest.Sub(now), 0, 0
+		lead, tb.latestClock, tb.correctedAt = tb.latestClock.Sub(now), 0, 0
 	})
 	if lead > 0 {
 		for _, n := range nodes {
@@ -107,7 +92,7 @@ func (tb *Table) AdvanceClocks() bool {
 // pollClocks advances the clocks before nodes that keep exiting are blamed for a crash loop.
 func (tb *Table) pollClocks() {
 	var exits int
-	tb.locked(func() { exits = tb.clocks.exits })
+	tb.locked(func() { exits = tb.exits })
 	if exits >= refusedStartsMin {
 		tb.AdvanceClocks()
 	}

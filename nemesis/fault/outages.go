@@ -230,7 +230,7 @@ func (tb *Table) stopped(n world.NodeID, cause target.StopCause) {
 	defer tb.mu.Unlock()
 	tb.endPauses(n)
 	if cause == target.StopByItself {
-		tb.clocks.exits++
+		tb.exits++
 	}
 	isExpected := slices.ContainsFunc(tb.outages, func(o *outage) bool {
 		return o.node == n && (o.keepsDown || o.announced)

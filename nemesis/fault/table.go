@@ -53,7 +53,17 @@ type Table struct {
 	failedStarts []world.NodeID
 	// evicted lists every store whose eviction was ever requested.
 	evicted []world.NodeID
-	clocks  wallClocks
+
+	// clockOffsets holds the offset of each node's wall clock from the true time, which AdvanceClocks moves too.
+	clockOffsets map[world.NodeID]time.Duration
+	// latestClock is the latest time that any wall clock had shown at its last jump.
+	latestClock world.Time
+	// clockOwner is the fault that has made the last jump.
+	clockOwner *Row
+	// correctedAt is when EndAll corrected the clocks. It is 0 if a clock has jumped since.
+	correctedAt world.Time
+	// exits counts the times that a node has stopped by itself since then.
+	exits int
 }
 
 // NewTable returns an empty table for a target. now reads the clock of the run.

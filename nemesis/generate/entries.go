@@ -96,9 +96,8 @@ const faultTries = 32
 // fault generates a fault of a variant that the target supports, or returns nil.
 func (g *generator) fault(v fault.Variant) fault.Fault {
 	for range faultTries {
-		fault := v.Generate(g.Dice)
-		if g.allows(fault) {
-			return fault
+		if f := v.Generate(g.Dice); g.allows(f) {
+			return f
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package steps
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"        //tidy:sync the actions of a real system run in parallel
@@ -89,7 +90,7 @@ type contention struct {
 	// reactionsLeft is the number of events to which a request may still react.
 	reactionsLeft int
 	// events counts the events so far, by their slot and kind.
-	events map[slotEvent]int
+	events map[string]int
 	// ended is set once the step starts no more requests or faults.
 	ended   bool
 	pending int
@@ -128,7 +129,7 @@ func RunContention(
 		length:        contentionElections * in.Election,
 		hasLaggard:    xrand.OneIn(rng, laggardOdds),
 		reactionsLeft: reactionsMax,
-		events:        map[slotEvent]int{},
+		events:        map[string]int{},
 	}
 	plan := c.planActions(rng)
 	c.contender = &faultContender{start: c.start, end: c.end}
@@ -243,12 +244,6 @@ func (c *contention) interruptChange(p world.Proc, action int) {
 	}
 }
 
-// slotEvent is a kind of event within one interval of the step.
-type slotEvent struct {
-	slot int
-	kind string
-}
-
 // reactionNumber returns the number of the action that may follow an event of the given kind, which
 // has just occurred. The number stands for a description such as "the second election in the seventh
 // interval". Omitting an action therefore affects only the reactions to the same kind of event at
@@ -256,10 +251,11 @@ type slotEvent struct {
 func (c *contention) reactionNumber(now world.Time, kind string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := slotEvent{slot: int(now.Sub(c.began) * reactionSlots / c.length), kind: kind}
+	slot := int(now.Sub(c.began) * reactionSlots / c.length)
+	e := fmt.Sprint(kind, " in slot ", slot)
 	c.events[e]++
 	offset := (xxhash.Sum64String(kind)%slotNumbers + uint64(c.events[e])) % slotNumbers
-	return (e.slot+1)*slotNumbers + int(offset)
+	return (slot+1)*slotNumbers + int(offset)
 }
 
 // react may follow an event with an admin request for one of the regions involved. If a change is under
