@@ -115,7 +115,7 @@ func (d *describer) valueOf(p formToken) fieldValue {
 		return choiceValue(storeName(d.target, v.Uint()), "")
 	case name == "Client":
 		return choiceValue(d.chosen.get(name), "a client")
-	case slices.Contains(indexFields, name):
+	case slices.Contains(indexFields, name) || d.chosen.get(name) != "":
 		return choiceValue(d.chosen.get(name), "a node")
 	}
 	text := fieldText(v, p.valid)

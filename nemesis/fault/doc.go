@@ -31,7 +31,8 @@
 // A fault receives a [Scope], whose methods fall into three groups:
 //
 //   - [Scope.Select], [Scope.SelectRegion] and [Scope.ChooseNode] resolve the fields, and note their
-//     choices for reports. [Scope.Skipf] ends a fault that the state of the system rules out.
+//     choices for reports. Pass nodes that you choose otherwise to [Scope.NoteNodes], or the fault counts
+//     as disturbing all. [Scope.Skipf] ends a fault that the state of the system rules out.
 //   - [Scope.Crash], [Scope.Pause], [Scope.CutLinks], [Scope.DelayLink] and [Scope.ImpairDisk] impair the
 //     system. For a new kind of effect, add a method to a capability in package target. Let it return
 //     the function that ends the effect, and pass that to [Scope.ImpairNode].
@@ -40,9 +41,10 @@
 // The fault returns [Evidence]. Effects add their own when they end, such as the number of dropped
 // messages, so a fault with a duration usually returns [WithoutEffect], and any other [WithEffect].
 //
-// Set Variant.Traits to [TakesStore] if the fault takes a store down, which a pause does not, or to
-// [TakesLinks] if it cuts links. Set Variant.Change if it requests a leader transfer, a conf change, a split
-// or a merge. A fault that injects others implements [Composite].
+// Set Variant.Traits to [TakesStore] if the fault takes a store down, which a pause does not, to
+// [TakesLinks] if it cuts links, and to [TakesDisk] if it impairs a disk. Traits combine with |. Set
+// Variant.Change if the fault requests a leader transfer, a conf change, a split or a merge. A fault that
+// injects others implements [Composite].
 //
 // # A fault undoes what it did, and nothing else
 //
