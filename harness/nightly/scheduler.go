@@ -10,7 +10,7 @@ import (
 	"ordeal/harness/results"
 )
 
-// AutoIndex, in a value of -shard, stands for the index that the scheduler has given this process.
+// AutoIndex in a value of -shard stands for the index that the scheduler has given this process.
 const AutoIndex = "auto"
 
 // The variables of a task in a job array of Slurm, and of a pod in an indexed Job of Kubernetes.

@@ -9,9 +9,9 @@ compile_native_go_fuzzer_v2 "$module/nemesis" FuzzParseSchedule nemesis_parse_sc
 compile_native_go_fuzzer_v2 "$module/pd" FuzzStep pd_step
 compile_native_go_fuzzer_v2 "$module/system/backup" FuzzFile backup_file
 compile_native_go_fuzzer_v2 "$module/system/backup" FuzzPairs backup_pairs
-compile_native_go_fuzzer_v2 "$module/internal/engine" FuzzKeys engine_keys
-compile_native_go_fuzzer_v2 "$module/internal/engine/wal" FuzzRecovery engine_turnlog
-compile_native_go_fuzzer_v2 "$module/internal/proto/region" FuzzKeys region_keys
+compile_native_go_fuzzer_v2 "$module/internal/kv/engine" FuzzKeys engine_keys
+compile_native_go_fuzzer_v2 "$module/internal/kv/engine/wal" FuzzRecovery engine_turnlog
+compile_native_go_fuzzer_v2 "$module/internal/kv/proto/region" FuzzKeys region_keys
 compile_native_go_fuzzer_v2 "$module/system/store" FuzzPacket store_packet
 compile_native_go_fuzzer_v2 "$module/system/store" FuzzRequest store_request
 compile_native_go_fuzzer_v2 "$module/servers/adapters/internal/etcd" FuzzResponseError etcd_refusals
