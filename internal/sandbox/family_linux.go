@@ -94,8 +94,9 @@ const stopTimeout = 250 * time.Millisecond
 // AwaitStopped waits until the family has obeyed a SIGSTOP, for at most stopTimeout. The kernel gives the
 // signal to one thread of each process, and the others keep running until that thread gets a processor.
 func (f Family) AwaitStopped() {
+	members := f.Members() // on a busy machine, this alone can take longer than stopTimeout
 	deadline := time.Now().Add(stopTimeout)
-	for _, pid := range f.Members() {
+	for _, pid := range members {
 		for isAlive(pid) && !isStopped(pid) && time.Now().Before(deadline) {
 			time.Sleep(exitPollInterval)
 		}
