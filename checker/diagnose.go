@@ -372,7 +372,21 @@ func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 	if slices.ContainsFunc(dg.writers(observed), unplaced) {
 		return diagnosis{}
 	}
-	return dg.diagnoseLostWrite(last, o)
+
+	// The position shows that one replica has answered without the write, but not that it is gone.
+	d := dg.diagnoseLostWrite(last, o)
+	misses := xslices.Filter(dg.readers(observed), func(r *Op) bool {
+		return r.Invoke > last.Return && !anyWriteBetween(dg.writers(observed), last, r)
+	})
+	followsMiss := func(w *Op) bool { return w.wrote() && w.Return > o.Invoke }
+	switch {
+	case (d.anomaly != anomaly.LostWrite && d.anomaly != anomaly.Resurrected) || dg.excludesLag:
+	case dg.newerStateSurvives(last, o):
+		d.anomaly, d.guarantee = anomaly.StaleRead, linearizability
+	case !o.wrote() && !slices.ContainsFunc(misses, (*Op).wrote) && slices.ContainsFunc(dg.keyOps, followsMiss):
+		d = diagnoseLostOrStale(last, o, misses)
+	}
+	return d
 }
 
 // diagnoseLostWrite returns the diagnosis of o missing the effect of w, which no other write can

@@ -100,6 +100,43 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
+			name:      "another node still returns the write that a later position lacks",
+			headline:  `Stale read: a get at s3 found x = "1", although s2 had already acknowledged put x = "2"`,
+			guarantee: linearizability,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14), opAt(4, 6, getOp("2"), 2, 7, 5, 14),
+			},
+		},
+		{
+			name:      "another node still returns the deletion that a later position lacks",
+			headline:  `Stale read: a get at s3 found x = "1", although s2 had already acknowledged delete x`,
+			guarantee: linearizability,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 5, 12),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14), opAt(4, 6, getOp(""), 2, 7, 5, 14),
+			},
+		},
+		{
+			name: "the write that a later position lacks is overwritten before it is read again",
+			headline: `Lost write or stale read: a get at s3 found x = "1", ` +
+				`although s2 had already acknowledged put x = "2"`,
+			guarantee: linearizability,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14), opAt(4, 6, put("3"), 2, 7, 5, 15),
+			},
+		},
+		{
+			name:      "a swap builds on the state that lacks the write",
+			headline:  `Lost write: a get at s3 found x = "1", although s2 had already acknowledged put x = "2"`,
+			guarantee: durability,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14), opAt(4, 6, casOp("1", "3"), 3, 7, 5, 15),
+			},
+		},
+		{
 			name:      "resurrected value",
 			headline:  `Resurrected value: a get at s3 found x = "1", although s2 had already acknowledged delete x`,
 			guarantee: durability,
