@@ -212,14 +212,14 @@ func markDeposed(roles []Role) (marked []Role) {
 	return marked
 }
 
-// isSucceededBy reports whether the leadership next is newer than r, and belongs to another node.
+// isSucceededBy reports whether the leadership next is known to be newer than r, and belongs to another node.
 func (r Role) isSucceededBy(next Role) bool {
 	switch {
 	case next.Node == r.Node:
 		return false
 	case r.Term == 0:
-		// Without terms, a claim that outlasts a later one was not outdated by it.
-		return next.From > r.From && next.To >= r.To
+		// The earlier claim may be the valid one, if its node was elected again between two polls.
+		return false
 	case next.Region == r.Region:
 		return next.Term > r.Term
 	}

@@ -40,16 +40,19 @@ func TestKilledNodeDoesNotLead(t *testing.T) {
 	}, d.Leaders)
 }
 
-func TestLeaderIsDeposedByItsSuccessor(t *testing.T) {
+func TestOnlyTermsDeposeALeader(t *testing.T) {
 	t.Parallel()
-	for _, terms := range [][2]uint64{{0, 0}, {5, 6}} {
+	for terms, want := range map[[2]uint64][]string{
+		{5, 6}: {"s1 leader 1-2", "s1 deposed leader 2-4", "s2 leader 2-99"},
+		{0, 0}: {"s1 leader 1-4", "s2 leader 2-99"},
+	} {
 		var log RoleLog
 		log.Set(roleTime(1), Role{Region: 1, Node: 1, Kind: Leading, Term: terms[0]})
 		log.Set(roleTime(2), Role{Region: 1, Node: 2, Kind: Leading, Term: terms[1]})
 		log.EndNode(roleTime(4), 1)
 		d := Data{RegionHistory: RegionHistory{Roles: log.Roles()}}
 		d.ReconcileRoles()
-		require.Equal(t, []string{"s1 leader 1-2", "s1 deposed leader 2-4", "s2 leader 2-99"}, formatRoles(d.Roles))
+		require.Equal(t, want, formatRoles(d.Roles))
 		require.Len(t, d.Leaders, 2)
 	}
 }
