@@ -40,8 +40,16 @@ type tab struct {
 	console []string
 }
 
-// openReport loads a report in a headless browser.
+// openReport loads a report in a headless browser, and opens all of its sections.
 func openReport(t *testing.T, page string) *tab {
+	t.Helper()
+	b := loadReport(t, page)
+	b.do(runScript("document.querySelectorAll('.fold').forEach((section) => { section.open = true; })"))
+	return b
+}
+
+// loadReport loads a report in a headless browser.
+func loadReport(t *testing.T, page string) *tab {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "report.html")
 	require.NoError(t, os.WriteFile(file, []byte(page), 0o644))
@@ -102,7 +110,7 @@ func (tb *tab) waitDrawn() {
 // visibleSections returns the visible sections of the page, from top to bottom.
 func (tb *tab) visibleSections() []string {
 	return evaluate[[]string](tb, `[...document.querySelectorAll('header, section')]
-		.filter((n) => n.getBoundingClientRect().height > 0)
+		.filter((n) => n.checkVisibility() && n.getBoundingClientRect().height > 0)
 		.sort((a, b) => a.getBoundingClientRect().top - b.getBoundingClientRect().top)
 		.map((n) => n.id || n.tagName.toLowerCase())`)
 }
@@ -236,6 +244,31 @@ func TestBrowserShowsAFailure(t *testing.T) {
 	require.Empty(t, b.consoleErrors())
 }
 
+// TestBrowserClosesAllThatFollowsTheSteps also checks that the steps lead to the timeline, whose axis
+// stays in view.
+func TestBrowserClosesAllThatFollowsTheSteps(t *testing.T) {
+	t.Parallel()
+	b := loadReport(t, render(t, sampleWithLogs(checker.FAIL)))
+	b.do(chromedp.EmulateViewport(1366, 768))
+	b.waitDrawn()
+	require.Equal(t, []string{"header", "violations"}, b.visibleSections())
+	require.Less(t, evaluate[int](b, "document.body.scrollHeight"), 3*768)
+
+	b.do(chromedp.Click(chromedp.CSS(".first .show")))
+	require.Equal(t, []string{"header", "violations", "summary", "timeline", "logs"}, b.visibleSections())
+	b.do(runScript("document.querySelector('#panel-nodes').scrollIntoView()"))
+	edges := func(id string) struct{ Top, Left, Right float64 } {
+		return evaluate[struct{ Top, Left, Right float64 }](b,
+			fmt.Sprintf("document.querySelector('#panel-%s canvas').getBoundingClientRect().toJSON()", id))
+	}
+	axis, nodes := edges("axis"), edges("nodes")
+	require.Positive(t, axis.Top)
+	require.Less(t, axis.Top, nodes.Top)
+	require.Equal(t, nodes.Left, axis.Left)
+	require.Equal(t, nodes.Right, axis.Right)
+	require.Empty(t, b.consoleErrors())
+}
+
 func TestBrowserShowsPorcupineVisualization(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
@@ -266,6 +299,7 @@ func TestBrowserZooms(t *testing.T) {
 			const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat);
 			return Math.abs(a - %g) < .1 && Math.abs(b - %g) < .1 })()`, from, to))
 	}
+	b.do(chromedp.Click(chromedp.CSS("#fit")))
 	requireRange(0, 20)
 	b.do(chromedp.Click(chromedp.CSS(".first .show")))
 	b.await(`!document.querySelector('#stretch').textContent.startsWith('0')`)
@@ -325,14 +359,11 @@ func TestBrowserOpensOnTheWorkload(t *testing.T) {
 }
 
 func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
-	testutil.OnlyLong(t)
 	t.Parallel()
 	d := sampleRun(checker.FAIL)
 	b := openReport(t, render(t, d))
 	b.waitDrawn()
-	b.do(chromedp.Click(chromedp.CSS(".first .show")))
 	from, to := span(&d.Violations[0]).from, span(&d.Violations[0]).to
-	b.await(`!document.querySelector('#stretch').textContent.startsWith('0')`)
 	shownFrom, shownTo := b.visibleRange()
 	require.LessOrEqual(t, shownFrom, from.Seconds())
 	require.GreaterOrEqual(t, shownTo, to.Seconds())

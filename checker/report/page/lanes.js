@@ -95,6 +95,11 @@ function changesPanel(view, canvas) {
   return stripsPanel(view, canvas, items, {hue: 'ink', words: (c) => `${c.text}\nat ${seconds(c.at)}`});
 }
 
+// axisPanel has only the axis, which stays in view while the plots below it scroll.
+function axisPanel(view, canvas) {
+  return new Panel(view, canvas, {height: () => 0, draw: () => {}, hit: () => null});
+}
+
 const hueOf = (i) => color('c' + i % 9);
 
 // inkOn returns black or white, whichever is legible on the background color #rrggbb.
@@ -117,7 +122,7 @@ const NODE_STYLES = {
 };
 
 // layOutNodes returns the position of each lane and of each visible item. Items of a strip that would
-// overlap on the screen get separate rows.
+// overlap on the screen get separate rows, except for actions. A lane without visible items is omitted.
 function layOutNodes(panel) {
   const ROW = 16, LEADER_ROW = 6, GAP = 6, ROWS_MAX = 6, NUMBER_WIDTH = 20;
   const {view} = panel, lanes = [], boxes = [], right = panel.left + panel.width;
@@ -125,6 +130,7 @@ function layOutNodes(panel) {
   for (const lane of view.run.lanes) {
     const top = y;
     const visible = lane.items.filter((item) => item.to >= view.from && item.from <= view.to);
+    if (visible.length === 0) continue;
     visible.sort((a, b) => a.from - b.from);
     [LEADER_ROW, ROW, ROW].forEach((height, strip) => {
       const ends = []; // the right edge of the last item in each row
@@ -132,9 +138,9 @@ function layOutNodes(panel) {
         const widthMin = NODE_STYLES[item.style].numbered ? NUMBER_WIDTH : 3;
         const x = Math.min(Math.max(panel.x(item.from), panel.left), right - widthMin);
         const w = Math.max(Math.min(panel.x(item.to), right) - x, widthMin);
-        let row = ends.findIndex((end) => end <= x);
+        let row = item.style === 'action' ? 0 : ends.findIndex((end) => end <= x);
         if (row < 0) row = Math.min(ends.length, ROWS_MAX - 1);
-        ends[row] = x + w;
+        ends[row] = Math.max(ends[row] ?? 0, x + w);
         boxes.push({item, x, y: y + row * height, w, h: height - 1});
       }
       y += ends.length * height;

@@ -104,9 +104,12 @@ function tools(view) {
     button.hidden = false;
     button.addEventListener('click', () => {
       show(run.marks[+button.dataset.mark]);
+      $('plots').open = true;
       $('bar').scrollIntoView({block: 'start'});
     });
   }
+  const first = document.querySelector('.first .show');
+  if (first) show(run.marks[+first.dataset.mark]);
   const grouped = (n) => n.toString().replace(/\B(?=(\d{3})+$)/g, '\u202f');
   view.listeners.unshift(() => {
     let n = 0;
@@ -133,6 +136,7 @@ async function start() {
     ['faults', faultsPanel, run.faults.length],
     ['throughput', throughputPanel, run.Ops.n],
     ['latency', latencyPanel, run.Ops.n],
+    ['axis', axisPanel, 1],
     ['clients', clientsPanel, run.Ops.n],
     ['nodes', nodesPanel, run.lanes.length],
     ['operators', operatorsPanel, run.operators.length],
@@ -149,6 +153,8 @@ async function start() {
     width = innerWidth;
     view.changed();
   }).observe(document.body);
+  // A canvas has no width while its section is closed.
+  $('time').addEventListener('toggle', () => view.changed(), {capture: true});
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => { palette = {}; view.changed(); });
   // Record the time of the first draw, for performance measurements.
   view.listeners.push(() => { performance.mark('drawn'); view.listeners.pop(); });
