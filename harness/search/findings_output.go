@@ -127,12 +127,19 @@ func (pr printer) printEnding(f Finding) {
 	pr.printPage(f.Example)
 }
 
-// PrintRun prints the description, the replay command and the report of a run that is not OK. Of
-// another run, it prints only the report, if that was kept.
+// PrintRun prints the sentence, the replay command and the report of a run that is not OK. The steps are
+// left to the results, which describe each finding once. Of another run, it prints only the report, if that
+// was kept.
 func (sr *Searcher) PrintRun(s *runs.Summary) {
 	if f := new(Findings).Add(s); f != nil && f.affectsVerdict() {
-		f.PrintDescription(sr.Stdout, stepLines(s.RunDir), sr.Verbose)
-		sr.printer().printReplay(f.Example)
+		paragraphs := []string{f.Example.Sentence()}
+		if sr.Verbose {
+			paragraphs = append(paragraphs, f.notes(true /* verbose */)...)
+		}
+		for _, line := range wrapLines(paragraphs...) {
+			fmt.Fprintln(sr.Stdout, phrase.Printable(line))
+		}
+		fmt.Fprintln(sr.Stdout, "replay:", f.Example.Replay)
 	}
 	sr.printer().printPage(exampleOf(s))
 }

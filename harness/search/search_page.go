@@ -39,6 +39,17 @@ type keptRun struct {
 	Counts map[string]int
 }
 
+// rank is 0 for a new failure, 2 for a run that is OK, and 1 for any other.
+func (r keptRun) rank() int {
+	switch checker.Verdict(r.Outcome) {
+	case checker.FAIL:
+		return 0
+	case checker.OK:
+		return 2
+	}
+	return 1
+}
+
 // keep records that the directory of a run remains.
 func (s *search) keep(sum *runs.Summary) {
 	if len(s.kept) == pageRunsMax {
@@ -53,11 +64,12 @@ func (s *search) keep(sum *runs.Summary) {
 	s.kept = append(s.kept, run)
 }
 
-// keptInOrder returns the kept runs by workload and seed. Those without operations come last, because their
-// reports show the least.
+// keptInOrder returns the kept runs by workload and seed. Failures come first. Those without operations
+// come last, because their reports show the least.
 func (s *search) keptInOrder() []keptRun {
 	return slices.SortedStableFunc(slices.Values(s.kept), func(a, b keptRun) int {
 		return cmp.Or(
+			cmp.Compare(a.rank(), b.rank()),
 			cmp.Compare(min(b.Operations, 1), min(a.Operations, 1)),
 			cmp.Compare(a.Workload, b.Workload),
 			cmp.Compare(a.Seed, b.Seed),

@@ -106,6 +106,15 @@ var failingExecutor fakeExecutor = func(_ context.Context, c runs.Config, s *run
 	return nil
 }
 
+func TestPageBeginsWithFailures(t *testing.T) {
+	t.Parallel()
+	_, _, dir := failingExecutor.main(t, "-seeds=4", "-keep=4", "-shrink=0")
+	page, err := os.ReadFile(filepath.Join(dir, "runs.html"))
+	require.NoError(t, err)
+	_, list, _ := strings.Cut(string(page), "<h2>Runs</h2>")
+	require.Regexp(t, `(?s)>FAIL<.*>FAIL<.*>INCONCLUSIVE<.*>OK<.*id="overlaps".*<h2>Totals</h2>`, list)
+}
+
 func TestOutputOfPassingRuns(t *testing.T) {
 	t.Parallel()
 	code, text, dir := passingExecutor.main(t, "-seeds=200", "-keep=2")

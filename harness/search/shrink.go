@@ -112,6 +112,9 @@ func (sr *Searcher) shrinkAndDescribe(
 		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, runs.InternalAdvice)
 	case err != nil:
 		fmt.Fprintf(w, "shrinking failed: %v\n", err)
+	case small == s && ctx.Err() != nil:
+		fmt.Fprintf(w, "shrinking was cut short after %s; add -shrink=%v to the replay command to repeat it\n",
+			phrase.Plural(effort.Attempts, "attempt"), sr.ShrinkBudget)
 	case small == s:
 		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", phrase.Plural(effort.Attempts, "attempt"))
 	case small.Ops.Total() == s.Ops.Total() && len(small.Faults) == len(s.Faults):

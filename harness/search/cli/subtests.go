@@ -44,7 +44,7 @@ func (cmd *Command) runSubtests(ctx context.Context, t *testing.T, check RunChec
 	verdict, err := cmd.SearchAndReport(ctx, hooks)
 	switch {
 	case err != nil || verdict == checker.OK:
-	case errors.Is(context.Cause(ctx), search.ErrOutOfTime):
+	case errors.Is(context.Cause(ctx), search.ErrOutOfTime) && s.describeLeftOut() != "":
 		t.Errorf("the search has stopped before -timeout=%s; raise that, or lift it with -timeout=0\n%s",
 			testFlag("timeout"), s.describeLeftOut())
 	case !s.hasBegun && !t.Failed() && ctx.Err() == nil:
@@ -161,7 +161,8 @@ func (s *subtests) checkRun(sum *runs.Summary, finding string) {
 // leftOutMax bounds the runs that describeLeftOut names.
 const leftOutMax = 30
 
-// describeLeftOut names the selected runs that have no result.
+// describeLeftOut names the selected runs that have no result. It returns "" if there are none, as when
+// the time has ended during shrinking.
 func (s *subtests) describeLeftOut() string {
 	if s.cmd.IsOpenEnded() {
 		return "left out: the rest of -for or -until-fail"
@@ -178,5 +179,8 @@ func (s *subtests) describeLeftOut() string {
 		}
 		names = append(names, name)
 	}
-	return search.Wrap("left out: "+cmp.Or(strings.Join(names, ", "), "no seed"), search.LineWidth, 2 /* indent */)
+	if len(names) == 0 {
+		return ""
+	}
+	return search.Wrap("left out: "+strings.Join(names, ", "), search.LineWidth, 2 /* indent */)
 }

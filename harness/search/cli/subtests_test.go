@@ -20,11 +20,12 @@ import (
 	"ordeal/harness/search/cli"
 )
 
-// toyExecutor performs runs of the toy. Seed 13 never ends, and the seeds 21 to 29 lose data.
+// toyExecutor performs runs of the toy. Seed 13 never ends, and the seeds 21 to 29 lose data. No
+// attempt to shrink seed 29 ends.
 type toyExecutor struct{}
 
 func (toyExecutor) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
-	if c.Seed == 13 {
+	if c.Seed == 13 || (c.Seed == 29 && c.HasGivenPlan()) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
@@ -133,6 +134,20 @@ func TestSearchStopsBeforeTimeout(t *testing.T) {
 			require.FileExists(t, filepath.Join(r.dir, "out", "runs.html"))
 		})
 	}
+}
+
+func TestTimeoutDuringShrinkingLeavesOutNoRun(t *testing.T) {
+	t.Parallel()
+	r := runToyTest(t, "-workload=register -seed=29 -seeds=1 -shrink=1h", "timeout=6s")
+	require.False(t, r.passed)
+	require.Contains(t, r.output, "shrinking was cut short")
+	require.NotContains(t, r.output, "the search has stopped")
+}
+
+func TestStepsOfAFindingArePrintedOnce(t *testing.T) {
+	t.Parallel()
+	r := runToyTest(t, "-workload=register -seed=21 -seeds=1")
+	require.Len(t, regexp.MustCompile(`(?m)^ +1\b.* s `).FindAllString(r.output, -1), 1, r.output)
 }
 
 // outputOf returns the lines that -json attributes to a subtest.
