@@ -49,6 +49,12 @@ type Redirected interface {
 	Redirected() bool
 }
 
+// Receiver is implemented by a [Redirected] client that knows the other node. Reports otherwise name none.
+type Receiver interface {
+	// Receiver returns the address or the URL to which the last request has finally gone, or "".
+	Receiver() string
+}
+
 // Router is implemented by a client that chooses among nodes by itself. A failed request otherwise
 // counts against the client's own node.
 type Router interface {

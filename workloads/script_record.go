@@ -88,6 +88,9 @@ func (c *Ctx) endCall(r *recordedCall) {
 	}
 	c.current = nil
 	r.line.Result.Open = false
+	if client, ok := c.Client.(interface{ Receiver() uint64 }); ok {
+		r.line.Result.Node = world.NodeID(client.Receiver())
+	}
 	r.line.Result.Took = c.Proc.Now().Sub(r.sent)
 	r.line.Result.Ops = c.Rec.Len() - r.firstOp
 	revisions := c.Transcript.timelineOf(r.line.Call)
@@ -165,7 +168,7 @@ func (t *Transcript) Lines(origin, now world.Time, evidence []checker.Op) []Line
 		l.Result.Keys = keysOf(l.Call, ops)
 		l.Result.Inert = (len(ops) > 0 || l.Kind == callReceive) && !slices.ContainsFunc(ops, mayHaveChanged)
 		l.Result.Involved = slices.ContainsFunc(evidence, r.has)
-		if len(ops) > 0 {
+		if len(ops) > 0 && ops[0].Outcome == checker.Ok { // a failure may count against an earlier node
 			l.Result.Node = cmp.Or(world.NodeID(ops[0].Store), l.Result.Node)
 		}
 		lines[i] = l

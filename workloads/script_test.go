@@ -18,6 +18,7 @@ import (
 	"ordeal/internal/testutil"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // The size of the runs that record and follow scripts.
@@ -112,6 +113,34 @@ func TestScriptIsFollowed(t *testing.T) {
 		}
 		require.NotZero(t, compared)
 	})
+}
+
+// redirecting has clients that connect to node 1, and whose requests finally go to the receiver.
+type redirecting struct {
+	*memoryStore
+	receiver uint64
+}
+
+func (s redirecting) Client(p world.Proc, i int) workloads.KV {
+	return redirectedClient{s.memoryStore.Client(p, i), s.receiver}
+}
+
+type redirectedClient struct {
+	workloads.KV
+	receiver uint64
+}
+
+func (redirectedClient) Node() uint64       { return 1 }
+func (c redirectedClient) Receiver() uint64 { return c.receiver }
+
+func TestCallNamesItsReceiverOrNoNode(t *testing.T) {
+	t.Parallel()
+	for _, receiver := range []uint64{0, 2} {
+		c := scriptCase{"register", func() scriptedSystem { return redirecting{&memoryStore{data: mapKV{}}, receiver} }}
+		for _, l := range c.record(t, 1, nil).Lines {
+			require.EqualValues(t, receiver, l.Result.Node, "%+v", l)
+		}
+	}
 }
 
 // isConditional reports whether a call is made only while its client has a message or a watch.

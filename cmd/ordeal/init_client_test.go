@@ -82,6 +82,7 @@ func TestInitClient(t *testing.T) {
 			require.NoError(t, err)
 			require.JSONEq(t, `{"echo": ["a"]}`, result)
 			require.NoError(t, client.Put(ctx, "redirected", "v"), "only the named node accepts it")
+			require.Equal(t, args[len(args)-1], client.(servers.Receiver).Receiver())
 			require.ErrorIs(t, client.Put(ctx, "circle", "v"), workloads.ErrNoEffect)
 
 			args[len(args)-1] = "cluster"

@@ -486,6 +486,7 @@ func (p *program) performOnNodes(ctx context.Context, op operation) fields {
 		response, err := p.attempt(ctx, addr, op)
 		if err == nil {
 			response["redirected"] = addr != p.addrs[0]
+			response["receiver"] = addr
 			return response
 		} else if !errors.Is(err, errRejected) {
 			p.postpone(addr)

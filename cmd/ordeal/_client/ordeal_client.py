@@ -242,6 +242,7 @@ class Node:
     """The connection to one node or to the cluster, and the state that ends with it."""
 
     def __init__(self, address, functions):
+        self.name = address
         self.address = split_address(address)
         self.functions = functions
         self.connected = False
@@ -358,6 +359,7 @@ def perform_on_nodes(nodes, op):
                 try:
                     busy = node
                     response = {"outcome": "ok", "redirected": node is not own, **node.call(op)}
+                    response["receiver"] = node.name
                     break
                 except Rejected as err:
                     busy = None

@@ -21,6 +21,7 @@ var _ interface {
 	servers.Client
 	servers.Ready
 	servers.Redirected
+	servers.Receiver
 	servers.Router
 	workloads.Partial
 	workloads.Appender
@@ -53,6 +54,9 @@ func (c *client) Asked() (address string, ok bool) { return c.asked, c.asked != 
 
 // Redirected implements servers.Redirected.
 func (c *client) Redirected() bool { return c.redirected }
+
+// Receiver implements servers.Receiver.
+func (c *client) Receiver() string { return c.receiver }
 
 // write performs an operation that has a key and a value.
 func (c *client) write(ctx context.Context, kind, key, value string) (response, error) {

@@ -170,6 +170,8 @@ type client struct {
 	pinned bool
 	// redirected is set if the last response came from a node other than the client's own.
 	redirected bool
+	// receiver is the address of that node, or "".
+	receiver string
 	// asked is the address that the program last reported as the one that it tries first, or "".
 	asked string
 }
@@ -274,7 +276,7 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 	go func() { _ = json.NewEncoder(w.Stdin).Encode(op) }()
 
 	r, err := c.await(ctx)
-	c.redirected = r.Redirected
+	c.redirected, c.receiver = r.Redirected, r.Receiver
 	c.asked = cmp.Or(r.Asked, c.asked)
 	if err != nil {
 		return response{}, err

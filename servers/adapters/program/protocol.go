@@ -89,6 +89,8 @@ type response struct {
 	Result json.RawMessage `json:"result"`
 	// Redirected is set if a node other than the client's own has responded.
 	Redirected bool `json:"redirected"`
+	// Receiver is the address of that node, or "" if the program does not report it.
+	Receiver string `json:"receiver"`
 	// Asked is the address that the program tries first, or "" if it does not report one.
 	Asked string `json:"asked"`
 	// Err describes an outcome other than "ok".

@@ -162,6 +162,19 @@ func askedNode(c servers.Client, own *servers.Node) uint64 {
 // Node returns the result of askedNode for the last request.
 func (c *client) Node() uint64 { return askedNode(c.Client, c.gateway) }
 
+// Receiver returns the node to which the last request has finally gone, or 0 if that is unknown.
+func (c *client) Receiver() uint64 {
+	if r, ok := c.Client.(servers.Redirected); !ok || !r.Redirected() {
+		return c.Node()
+	}
+	if r, ok := c.Client.(servers.Receiver); ok {
+		if n := c.gateway.NodeAt(r.Receiver()); n != nil {
+			return uint64(n.ID)
+		}
+	}
+	return 0
+}
+
 // RedirectedToLeader reports whether the system has no shards, and the last request went to another node
 // than the client's own. workloads.FinalReads then omits reads that would only be repeated.
 func (c *client) RedirectedToLeader() bool {

@@ -108,6 +108,9 @@ func (c *client) Close() {
 // node than the client's own.
 func (c *client) Redirected() bool { return !strings.HasPrefix(c.target, "http://"+c.addrs[0]+"/") }
 
+// Receiver implements servers.Receiver.
+func (c *client) Receiver() string { return c.target }
+
 // Asked implements servers.Router.
 func (c *client) Asked() (address string, ok bool) { return c.asked, c.asked != "" }
 

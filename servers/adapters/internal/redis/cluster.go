@@ -144,6 +144,9 @@ func (c clusterClient) Asked() (address string, ok bool) {
 // Redirected implements servers.Redirected.
 func (c clusterClient) Redirected() bool { return c.master.last != c.master.home }
 
+// Receiver implements servers.Receiver.
+func (c clusterClient) Receiver() string { return c.master.last.addr }
+
 // Sharding implements servers.Shards. Redis replaces no lost replica, so their number may vary.
 func (clusterClient) Sharding() servers.Sharding {
 	return servers.Sharding{

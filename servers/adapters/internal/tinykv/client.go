@@ -114,6 +114,9 @@ func (*client) Supports(method string) bool { return method != "CompareAndSwap" 
 // Redirected implements servers.Redirected.
 func (c *client) Redirected() bool { return c.lastAddress != c.address }
 
+// Receiver implements servers.Receiver.
+func (c *client) Receiver() string { return c.lastAddress }
+
 // Asked implements servers.Router. No single store is responsible for an operation that has tried
 // several, or for which the scheduler has named none.
 func (c *client) Asked() (address string, ok bool) {
