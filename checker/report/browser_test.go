@@ -269,6 +269,13 @@ func TestBrowserClosesAllThatFollowsTheSteps(t *testing.T) {
 	require.Empty(t, b.consoleErrors())
 }
 
+func TestBrowserClosesTheLanesAndTablesOfAnOKRun(t *testing.T) {
+	t.Parallel()
+	b := loadReport(t, render(t, sampleWithLogs(checker.OK)))
+	b.waitDrawn()
+	require.Equal(t, []string{"header", "summary", "run"}, b.visibleSections())
+}
+
 func TestBrowserShowsPorcupineVisualization(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
