@@ -369,14 +369,15 @@ func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 	unplaced := func(w *Op) bool {
 		return w.Invoke < o.Return && (w.Outcome == Unknown || (w.Region == 0 && w.Return > last.Invoke))
 	}
-	if slices.ContainsFunc(dg.writers(observed), unplaced) {
+	sources := dg.writers(observed)
+	if slices.ContainsFunc(sources, unplaced) {
 		return diagnosis{}
 	}
 
 	// The position shows that one replica has answered without the write, but not that it is gone.
 	d := dg.diagnoseLostWrite(last, o)
 	misses := xslices.Filter(dg.readers(observed), func(r *Op) bool {
-		return r.Invoke > last.Return && !anyWriteBetween(dg.writers(observed), last, r)
+		return r.Invoke > last.Return && !anyWriteBetween(sources, last, r)
 	})
 	followsMiss := func(w *Op) bool { return w.wrote() && w.Return > o.Invoke }
 	switch {
