@@ -157,14 +157,13 @@ func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
 // hasQuorum reports whether a majority of the voters in list has confirmed that it has the newest
 // member list on disk. A response counts only if its query number is at least the given number.
 func (r *replica) hasQuorum(list *ordealpb.PDMembers, since uint64) bool {
-	confirmed, voters := r.countConfirmations(list, since)
+	confirmed, voters := r.countResponses(list, since, r.newestMembers().GetVersion())
 	return confirmed > voters/2
 }
 
-// countConfirmations returns the number of voters in list that count toward hasQuorum, and the
-// number of all its voters. This member needs no response, only a sync of its own disk.
-func (r *replica) countConfirmations(list *ordealpb.PDMembers, since uint64) (confirmed, voters int) {
-	version := r.newestMembers().GetVersion()
+// countResponses returns the number of voters in list that have responded since a query with at least
+// a version of the list on disk, and the number of all its voters. This member needs no response.
+func (r *replica) countResponses(list *ordealpb.PDMembers, since, version uint64) (confirmed, voters int) {
 	ids := confState(list).GetVoters()
 	confirmed = xslices.Count(ids, func(id uint64) bool {
 		if id == r.self && r.quorum.durableVersion >= version {
