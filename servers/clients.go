@@ -260,6 +260,10 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return DialerOf(ctx)(ctx, network, address)
 }
 
+// ReportTerm lets [LeaderReporter.Leads] state the term in which its node leads, before it returns. Reports then
+// show terms, and mark deposed leaders. ctx is the context of that call.
+func ReportTerm(ctx context.Context, term uint64) { live.SetTerm(ctx, term) }
+
 // PostponeAnnouncement is for a method that does other work before it sends its request, such as a
 // probe, or that may send none. Faults can wait for a transfer, a change of members or shards, an admin
 // command or an operation, and Ordeal assumes that these methods send their request at once.

@@ -1,8 +1,11 @@
 package spec
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -19,6 +22,11 @@ type probe struct {
 	// Default: any successful response is accepted
 	// Example: '"role":"leader"'
 	Contains template `yaml:"contains"`
+	// Term is the path of the Raft term in a leader's JSON response. With terms, reports mark deposed leaders.
+	//
+	// Default: term
+	// Example: raft.current_term
+	Term string `yaml:"term"`
 }
 
 // parseProbes validates the keys ready, leader and transfer of the server and the services.
@@ -28,6 +36,7 @@ func (a loader) parseProbes(root *yaml.Node, m *mistakes) {
 		node := mappingOf(name, root)
 		n := a.exampleOf(name)
 		s.Ready.parse("ready", child(node, "ready"), a.newScope(n), m)
+		m.require(s.Ready == nil || s.Ready.Term == "", child(node, "ready"), "remove term: only the probe leader has one")
 		s.Leader.parse("leader", child(node, "leader"), a.newScope(n), m)
 		if s.Transfer != nil {
 			example := a.newScope(n)
@@ -70,6 +79,17 @@ func (p *probe) leads(ctx context.Context, s scope) (bool, error) {
 	if err := p.match(r, s); err != nil {
 		return false, fmt.Errorf("%w: %w", servers.ErrNotLeader, err)
 	}
+	var body any
+	_ = json.Unmarshal([]byte(r.body), &body) // any other response has no term
+	value, _ := lookUp(body, cmp.Or(p.Term, "term"))
+	if number, isNumber := value.(float64); isNumber {
+		value = int64(number)
+	}
+	term, err := strconv.ParseUint(fmt.Sprint(value), 10, 64)
+	if err != nil && p.Term != "" {
+		return false, fmt.Errorf("%s: the response has no term at %q", r.request, p.Term)
+	}
+	servers.ReportTerm(ctx, term)
 	return true, nil
 }
 

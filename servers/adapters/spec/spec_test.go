@@ -17,6 +17,7 @@ import (
 
 	"ordeal/nemesis/target"
 	"ordeal/servers"
+	"ordeal/servers/internal/live"
 	"ordeal/servers/internal/network"
 )
 
@@ -281,6 +282,23 @@ func TestReads(t *testing.T) {
 		a, err := load(t, "start: db\n"+client)
 		require.NoError(t, err)
 		require.Len(t, a.Traits().Reads, want, client)
+	}
+}
+
+func TestLeaderProbeReportsTheTerm(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"term": 30000000, "raft": {"current_term": "7"}}`)
+	}))
+	defer server.Close()
+	for key, want := range map[string]uint64{"": 30000000, ", term: raft.current_term": 7, ", term: epoch": 0} {
+		a, err := load(t, "start: db\nleader: {get: "+server.URL+key+"}\n"+validClient)
+		require.NoError(t, err)
+		reporter, _ := servers.As[servers.LeaderReporter](a)
+		var term uint64
+		_, err = reporter.Leads(live.WithTerm(t.Context(), &term), a.exampleNodes()[0])
+		require.Equal(t, want, term, key)
+		require.Equal(t, want == 0, err != nil, key)
 	}
 }
 

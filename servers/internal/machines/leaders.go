@@ -16,6 +16,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
+	"ordeal/servers/internal/live"
 	"ordeal/servers/internal/wait"
 	"ordeal/world"
 )
@@ -61,6 +62,8 @@ type candidate struct {
 	// claim is the number of the node's current claim of leadership, or 0. A node that runs but does not
 	// respond keeps its claim, as a paused leader does.
 	claim int
+	// term is the one that the node has reported with its latest claim, or 0.
+	term uint64
 	// responds is set if the latest poll has had a response.
 	responds bool
 	// announcedAt is when the node has logged an election that no poll has confirmed, or zero.
@@ -170,8 +173,11 @@ func (c *candidate) isAnnounced() bool { return time.Since(c.announcedAt) < lead
 // poll polls a node, and returns the time until its next poll.
 func (l *leaderTracker) poll(c *candidate) time.Duration {
 	var claims, responds bool
+	var term uint64
 	if c.IsUp() {
-		leads, err := QueryNode(l.leads, c.Node)
+		leads, err := QueryNode(func(ctx context.Context, n *servers.Node) (bool, error) {
+			return l.leads(live.WithTerm(ctx, &term), n)
+		}, c.Node)
 		claims = leads && err == nil
 		responds = err == nil || errors.Is(err, servers.ErrNotLeader)
 	}
@@ -182,7 +188,7 @@ func (l *leaderTracker) poll(c *candidate) time.Duration {
 	c.responds = responds
 	role := report.Role{Region: report.SingleRegion, Node: world.NodeID(c.ID), Kind: report.Following}
 	wasAnnounced := !c.announcedAt.IsZero()
-	isNew := isUp && claims && (c.claim == 0 || wasAnnounced)
+	isNew := isUp && claims && (c.claim == 0 || wasAnnounced || term != c.term)
 	switch {
 	case !isUp:
 		c.claim, c.announcedAt = 0, time.Time{}
@@ -191,7 +197,7 @@ func (l *leaderTracker) poll(c *candidate) time.Duration {
 		l.claims++
 		c.claim, c.announcedAt, l.logsElections = l.claims, time.Time{}, wasAnnounced
 		l.undisputed = role.Node
-		role.Kind = report.Leading
+		role.Kind, role.Term, c.term = report.Leading, term, term
 		l.roles.Set(l.now(), role)
 	case responds && !claims:
 		c.claim = 0
@@ -228,12 +234,7 @@ func (l *leaderTracker) chooseLeader() {
 	if n := len(l.history); n > 0 && l.history[n-1].Store == world.NodeID(leader) {
 		return
 	}
-	l.history = append(l.history, report.Leader{
-		Region: report.SingleRegion,
-		Store:  world.NodeID(leader),
-		From:   l.now(),
-		Term:   uint64(len(l.history) + 1), // the real term is unknown
-	})
+	l.history = append(l.history, report.Leader{Region: report.SingleRegion, Store: world.NodeID(leader), From: l.now()})
 }
 
 // Leader implements target.Leaders. It waits up to leaderTimeout for an election to finish.

@@ -2,11 +2,14 @@ package machines
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker/report"
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 	"ordeal/servers/internal/fake"
 	"ordeal/world"
@@ -45,6 +48,30 @@ func TestOnlyAResponseEndsAClaim(t *testing.T) {
 			}
 			require.Equal(t, want, elections, between)
 		}
+	})
+}
+
+func TestReportedTermsShowWhoIsDeposed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(fake.Counter))
+		var now world.Time
+		l := newLeaderTracker(nil /* leads */, s.nodes, func() world.Time { return now })
+		// The first node is elected again between two polls.
+		for i, term := range []uint64{2, 3, 5} {
+			now++
+			l.leads = func(ctx context.Context, _ *servers.Node) (bool, error) {
+				servers.ReportTerm(ctx, term)
+				return true, nil
+			}
+			l.poll(l.candidates[i%2])
+		}
+		require.Equal(t, world.NodeID(1), l.Leader())
+		page := report.Data{Roles: l.roles.Roles()}
+		page.ReconcileRoles()
+		last := xslices.Select(page.Roles, func(r report.Role) bool { return r.To == report.Open },
+			func(r report.Role) string { return fmt.Sprint(r.Node, " ", r.Kind, " ", r.Term) })
+		require.ElementsMatch(t, []string{"1 leader 5", "2 deposed leader 3"}, last)
 	})
 }
 

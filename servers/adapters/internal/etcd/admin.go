@@ -43,6 +43,7 @@ func (c *client) Leads(ctx context.Context, _ *servers.Node) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	servers.ReportTerm(ctx, s.RaftTerm)
 	return s.Leader != 0 && s.Leader == s.GetHeader().GetMemberId(), nil
 }
 
