@@ -74,21 +74,25 @@ func mayCarry(m report.Message, o *checker.Op) bool {
 
 // attempt returns what has become of a call, and the last activity of its node for it, or nil.
 func (in *actorInspector) attempt(client string, c clientCall) (a report.Attempt, last *Activity) {
-	a = report.Attempt{Client: client, Node: c.To, Sent: c.At, Loss: c.Loss}
+	a = report.Attempt{Client: client, Node: c.To, Text: c.message.Text, Sent: c.At, Loss: c.Loss}
 	a.Call, _, _ = strings.Cut(c.message.Text, " ")
 	if c.Loss != "" {
 		return a, nil
 	}
+	a.Arrived = c.At.Add(c.Took)
 	reply := xslices.Find(in.journeys, func(j sim.Journey) bool { return j.Kind == world.PacketReply && j.Call == c.Call })
 	if reply.Call != 0 {
 		a.Answered, a.Loss = reply.At, reply.Loss
+		if reply.Loss == "" {
+			a.Returned = reply.At.Add(reply.Took)
+		}
 		for _, m := range in.describer.DescribeMessages(reply.Packet) {
 			a.Answer = cmp.Or(strings.TrimSpace(strings.TrimPrefix(m.Text, a.Call+" response")), "OK")
 		}
 	}
 	for i := range in.activities {
 		act := &in.activities[i]
-		isDuring := act.at >= c.At.Add(c.Took) && act.at <= cmp.Or(a.Answered, report.Open)
+		isDuring := act.at >= a.Arrived && act.at <= cmp.Or(a.Answered, report.Open)
 		if !isDuring || act.Node != c.To || act.Request != string(c.Payload) {
 			continue
 		}
@@ -108,7 +112,7 @@ func (in *actorInspector) attempt(client string, c clientCall) (a report.Attempt
 func (in *actorInspector) attempts(v *checker.Violation, h *checker.History) (all []report.Attempt, _ []report.Site) {
 	var hidden, wrong []report.Site
 	cited := slices.Concat(v.Ops, v.Witnesses)
-	cited = cited[max(0, len(cited)-attemptedOpsMax):]
+	cited = cited[max(0, len(cited)-report.AttemptedOpsMax):]
 	for i, o := range slices.Concat(cited, otherWrites(v, h)) {
 		for _, c := range in.callsOf(&o) {
 			a, last := in.attempt(o.ClientName(), c)
@@ -142,8 +146,5 @@ func otherWrites(v *checker.Violation, h *checker.History) []checker.Op {
 	writes := xslices.Filter(h.Ops, func(o checker.Op) bool {
 		return o.Key == v.Key && o.Kind != checker.Get && o.Outcome != checker.Unknown && o.Invoke <= to && o.Return >= from
 	})
-	return writes[max(0, len(writes)-attemptedOpsMax):]
+	return writes[max(0, len(writes)-report.AttemptedOpsMax):]
 }
-
-// attemptedOpsMax bounds the operations whose attempts are looked up.
-const attemptedOpsMax = 100

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -14,15 +13,19 @@ type Attempt struct {
 	// Client is a name such as "c3".
 	Client string
 	Node   world.NodeID
-	// Call is the kind of the call, such as "put".
-	Call string
+	// Via is the node that has forwarded the call to Node, or 0 if the client has sent it.
+	Via world.NodeID
+	// Call is the kind of the call, such as "put", and Text is that of its Message.
+	Call, Text string
 	// Sent is the time of the call, and Answered that of the response, or 0 if the node has sent none.
 	Sent, Answered world.Time
+	// Arrived and Returned are the times at which those two reached their receivers, or 0.
+	Arrived, Returned world.Time
 	// Did is what the node has done with the call, such as "proposed", or "".
 	Did string
 	// Answer describes the response.
 	Answer string
-	// Refused is set if the response is an error.
+	// Refused is set if the response is an error, or has made the client try again.
 	Refused bool
 	// Loss is the reason why the call or the response has not arrived, or "".
 	Loss string
@@ -35,6 +38,8 @@ func (a Attempt) IsHidden() bool {
 }
 
 const (
+	// AttemptedOpsMax bounds the operations whose attempts an inspection looks up.
+	AttemptedOpsMax = 100
 	// outcomesMax bounds the outcomes that a step lists for attempts that are not hidden.
 	outcomesMax = 8
 	// hiddenMax bounds the hidden attempts of a step that the picture and the terminal show.
@@ -42,7 +47,11 @@ const (
 )
 
 // outcome describes what has become of the attempt, without its times.
-func (a Attempt) outcome(node string) string {
+func (a Attempt) outcome(d *Data) string {
+	node := d.nodeName(a.Node)
+	if a.Via != 0 {
+		node += ", asked by " + d.nodeName(a.Via) + ","
+	}
 	if a.Answered == 0 && a.Loss != "" {
 		return fmt.Sprintf("%s did not receive the %s: %s", node, a.Call, a.Loss)
 	}
@@ -54,6 +63,28 @@ func (a Attempt) outcome(node string) string {
 		return fmt.Sprintf("%sanswered %s, which did not arrive: %s", text, a.Answer, a.Loss)
 	}
 	return text + "answered " + a.Answer
+}
+
+// messages returns the call, and its response if there is one.
+func (a Attempt) messages(d *Data) []Message {
+	call := Message{Sent: a.Sent, Arrived: a.Arrived, From: a.Client, To: d.nodeName(a.Node), Text: cmp.Or(a.Text, a.Call)}
+	if a.Via != 0 {
+		call.From = d.nodeName(a.Via)
+	}
+	if a.Answered == 0 {
+		call.Loss = a.Loss
+		return []Message{call}
+	}
+	return []Message{call, {Sent: a.Answered, Arrived: a.Returned, From: call.To, To: call.From, Text: a.Answer, Loss: a.Loss}}
+}
+
+// asSeenByClient returns the attempt that the client of a request has reported.
+func (s reportStep) asSeenByClient() Attempt {
+	a := Attempt{Client: s.client, Node: s.node, Text: oneLine(s.Code), Sent: s.from}
+	if s.to != Open && !s.isUnknown {
+		a.Answered, a.Answer = s.to, oneLine(s.Result)
+	}
+	return a
 }
 
 // at returns the time of the response, or else that of the call.
@@ -69,14 +100,39 @@ func (d *Data) attemptsOf(client string, during timeRange) []Attempt {
 	})
 }
 
-// addAttempts describes the attempts of a request, unless its response already does. Those with the same
-// outcome share a note.
+// locate sets the nodes of a request from its attempts, which prevail over what its client has reported. The
+// last attempt has ended the request. Only the client knows which one matters if several were accepted, as the
+// parts of a scan are.
+func (l *stepList) locate(s *reportStep, attempts []Attempt) {
+	arrived := xslices.Filter(attempts, func(a Attempt) bool { return a.Answered != 0 || a.Loss == "" })
+	s.receivers = xslices.Map(arrived, func(a Attempt) world.NodeID { return a.Node })
+	isAccepted := func(a Attempt) bool { return a.Via == 0 && a.Answered != 0 && a.Loss == "" && !a.Refused }
+	accepted := xslices.Filter(attempts, isAccepted)
+	last := xslices.Find(accepted, func(a Attempt) bool { return a.Node == s.node })
+	if len(distinct(accepted, func(a *Attempt) world.NodeID { return a.Node })) == 1 {
+		last = accepted[len(accepted)-1]
+	}
+	if only := xslices.SortedSet(s.receivers); s.node == 0 && len(only) == 1 {
+		l.setReceiver(s, only[0])
+	}
+	l.setReceiver(s, last.Node)
+	for _, a := range arrived {
+		if last.Node != 0 && a.Via == s.node && a.Sent >= last.Sent && a.Answered != 0 && a.Loss == "" {
+			s.Actor = fmt.Sprintf("%s to %s via %s", s.client, l.d.nodeName(a.Node), l.d.nodeName(last.Node))
+			s.node, s.nodes = a.Node, []world.NodeID{a.Node}
+		}
+	}
+}
+
+// addAttempts locates a request, and describes its attempts unless its response already does. Those with the
+// same outcome share a note.
 func (l *stepList) addAttempts(s *reportStep) {
 	attempts := l.d.attemptsOf(s.client, s.timeRange)
+	l.locate(s, attempts)
 	if len(attempts) == 1 && !attempts[0].IsHidden() && attempts[0].Node == s.node {
 		return
 	}
-	outcomeOf := func(a *Attempt) string { return a.outcome(l.d.nodeName(a.Node)) }
+	outcomeOf := func(a *Attempt) string { return a.outcome(l.d) }
 	outcomes := distinct(attempts, outcomeOf)
 	for i, outcome := range outcomes {
 		same := xslices.Filter(attempts, func(a Attempt) bool { return outcomeOf(&a) == outcome })
@@ -100,26 +156,10 @@ func (l *stepList) addAttempts(s *reportStep) {
 // attemptEntries returns the attempts of a request, for a story.
 func (d *Data) attemptEntries(r *Request) []storyEntry {
 	return xslices.Map(d.attemptsOf(r.Client, timeRange{from: r.Sent, to: r.Returned}), func(a Attempt) storyEntry {
-		node := d.nodeName(a.Node)
-		e := storyEntry{at: a.at(), Kind: entryAttempt, Actor: a.Client + " → " + node, Text: a.outcome(node)}
+		e := storyEntry{at: a.at(), Kind: entryAttempt, Actor: a.Client + " → " + d.nodeName(a.Node), Text: a.outcome(d)}
 		if a.IsHidden() {
 			e.Kind, e.Level = stepEvent, levelWarn // so that other attempts cannot displace it
 		}
 		return e
 	})
-}
-
-// hiddenCauses returns the requests outside the counterexample that have hidden attempts.
-func (r *ranking) hiddenCauses() (all []cause) {
-	for _, request := range r.d.Requests {
-		isListed := func(s reportStep) bool { return s.client == request.Client && s.from == request.Sent }
-		during := timeRange{from: request.Sent, to: request.Returned}
-		hasHidden := slices.ContainsFunc(r.d.attemptsOf(request.Client, during), Attempt.IsHidden)
-		if hasHidden && !slices.ContainsFunc(r.steps, isListed) {
-			c := cause{reportStep: r.requestStep(request), family: entryAttempt, rating: likely}
-			r.addAttempts(&c.reportStep)
-			all = append(all, c)
-		}
-	}
-	return all
 }

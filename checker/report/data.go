@@ -149,6 +149,11 @@ func (d *Data) nodeName(id world.NodeID) string {
 	return phrase.Store(id).String()
 }
 
+// hasNode reports whether a node is one of the listed servers.
+func (d *Data) hasNode(id world.NodeID) bool {
+	return slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.ID == id })
+}
+
 // Request is a call as a client has made it. The history may have any number of operations for it.
 type Request struct {
 	// Client is a name such as "c3".

@@ -6,14 +6,13 @@
 //
 // A run has hundreds of faults and thousands of requests, of which a failure needs a few. The page
 // of a failed run therefore begins with at most twelve numbered steps: the counterexample of the
-// first violation (steps.go), and its likeliest causes (steps_causes.go). A cause is likely if it
-// was near in time, and touched the failed keys, their regions or their nodes ([Focus]). That is
-// only a ranking; shrinking provides the proof. The picture, the bug report and the terminal
-// ([Data.StepLines]) all use the same numbers.
+// first violation (steps.go), and the faults and changes (steps_causes.go) that have touched its
+// path (path.go), or that shrinking has proved necessary. The picture, the bug report and the
+// terminal ([Data.StepLines]) all use the same numbers.
 //
 // The picture has a card for each step (drawing.go), and a lane for each node, with its roles and
-// its faults (drawing_lanes.go). Below it, each step has a diagram of the messages around it
-// (diagram.go), and the story lists all that concerned the failed objects (story.go).
+// its faults (drawing_lanes.go). Below it, diagrams show the messages of the requests and those
+// around the other steps (diagram.go), and the story lists all that concerned the failed objects (story.go).
 //
 // # Where a split is drawn
 //
@@ -25,7 +24,7 @@
 //     ranges, and page/leaders.js paints them.
 //   - The strips below that map have a mark for each change. packChanges in timeline.go selects the
 //     changes, and changesPanel in page/lanes.js paints them.
-//   - If the split may have caused the failure, it becomes a step (changeCauses in
+//   - If the split has touched the failed keys, it becomes a step (changeCauses in
 //     steps_causes.go), and so a card of the picture (addCause in drawing.go).
 //
 // Leader transfers, conf changes and merges take the same way.

@@ -92,13 +92,14 @@ func (il *illustrator) notes() []string {
 	}
 	isOfPD := func(r Role) bool { return r.Region == CoordinatorGroup && slices.Contains(il.nodes, r.Node) }
 	isUntimed := func(s reportStep) bool { return slices.Contains(il.invented, s.from) }
+	isUnproven := func(s reportStep) bool { return s.Reason != "" && !s.isNeeded }
 	untimed := xslices.Select(il.steps, isUntimed, func(s reportStep) string { return fmt.Sprint("step ", s.Number) })
 	omitted := len(il.v.Ops) - len(il.endpoints)
 	add(omitted > 0, "The counterexample has "+phrase.Plural(omitted, "more operation")+".")
 	add(len(untimed) > 0, "The time of "+strings.Join(untimed, ", ")+" is unknown.")
 	add(il.d.hasSeveralRegions(), "A region is a shard of the keys, with its own leader.")
 	add(slices.ContainsFunc(il.d.Roles, isOfPD), "PD assigns the regions to the nodes.")
-	add(len(il.figure.Causes) > 0 && !il.d.isShrunk(), "The boxes below the nodes are likely causes, not proven ones.")
+	add(slices.ContainsFunc(il.steps, isUnproven), "Only a step that is marked as needed is a proven cause.")
 	add(il.d.NeedsNoFault, "No fault was injected.")
 	return notes
 }
@@ -208,6 +209,7 @@ func (il *illustrator) addRequest(s reportStep) {
 	for _, attempt := range s.hidden {
 		write(&c, figure.Bold, "bad", checker.Capitalize(attempt))
 	}
+	write(&c, figure.Plain, "note", s.Reason)
 	if s.Wrong {
 		c.Paragraphs[0].Text += ": wrong response"
 		write(&c, figure.Bold, "legal", describeLegal(il.v.Legal))
@@ -310,6 +312,7 @@ func (il *illustrator) addCause(s reportStep) {
 	s.to = s.from // the lanes show the duration
 	c := il.newCard(s, causeTitle(s))
 	write(&c, figure.Plain, "", cmp.Or(s.Text, s.Result))
+	write(&c, figure.Plain, "note", s.Reason)
 	il.figure.Causes = append(il.figure.Causes, c)
 }
 

@@ -103,15 +103,14 @@ func (il *illustrator) chooseNodes(roles []Role) []world.NodeID {
 
 // isServer reports whether a node belongs to the system, unlike the machine of the clients.
 func (il *illustrator) isServer(id world.NodeID) bool {
-	isListed := slices.ContainsFunc(il.d.Nodes, func(n Node) bool { return n.ID == id })
-	return id != restOfCluster && (isListed || len(il.d.Nodes) == 0)
+	return id != restOfCluster && (il.d.hasNode(id) || len(il.d.Nodes) == 0)
 }
 
-// visibleImpairments returns the impairments of a step that the lanes show. A link counts for both
+// visibleImpairments returns those impairments of a fault that the lanes show. A link counts for both
 // of its ends. A partition cuts links of all nodes, so only those remain that have lost the most.
-func visibleImpairments(s reportStep) []world.Impairment {
+func visibleImpairments(impairments []world.Impairment) []world.Impairment {
 	var all []world.Impairment
-	for _, i := range s.impairments {
+	for _, i := range impairments {
 		all = append(all, i)
 		for _, peer := range i.Peers {
 			reverse := i
@@ -133,7 +132,7 @@ func visibleImpairments(s reportStep) []world.Impairment {
 
 // targetsOf returns the nodes on whose lanes a step belongs.
 func targetsOf(s reportStep) []world.NodeID {
-	if impairments := visibleImpairments(s); len(impairments) > 0 {
+	if impairments := visibleImpairments(s.impairments); len(impairments) > 0 {
 		return xslices.Map(impairments, func(i world.Impairment) world.NodeID { return i.Node })
 	}
 	return s.nodes
@@ -212,9 +211,9 @@ var impairmentLabels = map[world.ImpairmentKind]string{
 func (il *illustrator) addImpairments(s reportStep) {
 	for position, index := range il.lanesOf(s) {
 		lane := &il.figure.Lanes[index]
-		own := xslices.Filter(visibleImpairments(s), func(i world.Impairment) bool { return i.Node == il.nodes[index] })
+		own := xslices.Filter(visibleImpairments(s.impairments), func(i world.Impairment) bool { return i.Node == il.nodes[index] })
 		own = xslices.Filter(own, func(i world.Impairment) bool { return impairmentLabels[i.Kind] != "" })
-		if position == 0 && len(own) == 0 && il.overlapsEvidence(s) {
+		if (position == 0 || s.Kind == stepFault) && len(own) == 0 && il.overlapsEvidence(s) {
 			labels := []string{s.Label + " in progress", s.Label}
 			if s.Kind == stepFault {
 				labels = []string{fmt.Sprintf("fault %d is active", s.Number), "active"}

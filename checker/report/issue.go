@@ -208,6 +208,9 @@ func formatStep(s reportStep) string {
 	if when := strings.Trim(s.When()+", "+s.During, ", "); when != "" {
 		text = "(" + when + ") " + text
 	}
+	if s.Reason != "" {
+		details = append(details, prose(s.Reason))
+	}
 	marker := fmt.Sprintf("%d. ", s.Number)
 	for _, detail := range append(details, xslices.Map(s.Notes, prose)...) {
 		text += "\n" + strings.Repeat(" ", len(marker)) + "- " + detail

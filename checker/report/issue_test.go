@@ -49,7 +49,9 @@ func TestIssue(t *testing.T) {
 	require.Contains(t, issue, `
 1. (1.000–2.000 s) **Fault** 'kill n2': the nodes lose power
    - effect: n2 down
+   - hit n2, which gave the wrong response
 2. (1.000 s, during step 1) n2: lost wal/1
+   - earlier, hit n2, which gave the wrong response
 3. (2.000–4.000 s) c1 to n1: 'transaction {put x; put y}'
    - response: 'failed: too large'
    - the part that matters: put x = "store 2" → failed

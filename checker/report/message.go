@@ -35,6 +35,16 @@ type Message struct {
 	Loss string
 }
 
+// Mentions reports whether the text of the message has a key or a value, even with the escapes of a URL.
+func (m Message) Mentions(word string) bool {
+	return mentions(m.Text, word) || mentions(unescape(m.Text), word)
+}
+
+// isSame reports whether two records describe one message.
+func (m Message) isSame(other Message) bool {
+	return m.Sent == other.Sent && m.From == other.From && m.To == other.To && m.Text == other.Text
+}
+
 // RaftMessage holds the fields of a Raft message, with the names that etcd's library gives them.
 type RaftMessage struct {
 	// Type is a name such as "MsgApp".

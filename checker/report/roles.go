@@ -175,9 +175,8 @@ func (r Role) without(downtimes []timeRange) (parts []Role) {
 			parts = append(parts, before)
 		}
 		r.From = down.to
-		// A node restarts as a follower. Only a later poll can show that it was elected again.
 		if r.Kind == Leading && r.To <= r.From.Add(pollLagMax) {
-			r.Kind = Following
+			return parts // no poll has shown its role since the restart
 		}
 	}
 	if r.From < r.To {

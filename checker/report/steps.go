@@ -15,8 +15,8 @@ import (
 )
 
 // The steps of a failure are one short, numbered sequence, which the picture, the page, the issue,
-// the terminal and the debugger share. It has the counterexample, and the likeliest of its causes;
-// steps_causes.go ranks those.
+// the terminal and the debugger share. It has the counterexample, and the causes that steps_causes.go
+// chooses.
 
 const (
 	// stepsMax bounds the steps.
@@ -72,6 +72,12 @@ type reportStep struct {
 	isUnknown bool
 	// hidden describes some attempts of a request; see Attempt.IsHidden.
 	hidden []string
+	// receivers lists the nodes that any attempt of a request has reached.
+	receivers []world.NodeID
+	// isNeeded is set if shrinking could not remove the step.
+	isNeeded bool
+	// preceded is the precursor of the wrong response that the step is, or "".
+	preceded Precursor
 
 	// Number counts from 1.
 	Number int
@@ -87,6 +93,8 @@ type reportStep struct {
 	Text string
 	// Result is the response to a request or an action, or the effect of a fault.
 	Result string
+	// Reason states why a step outside the counterexample is listed.
+	Reason string
 	// Notes has details, such as the part of a request that matters.
 	Notes []string
 	// Involved marks a request of the counterexample.
@@ -134,26 +142,28 @@ type stepList struct {
 	omissions []string
 }
 
-// listSteps returns the steps of the first violation, and phrases that describe what they omit.
-func listSteps(d *Data) (steps []reportStep, omissions []string) {
+// newStepList returns a list with the counterexample of the first violation.
+func newStepList(d *Data) *stepList {
 	v := &d.Violations[0]
 	l := &stepList{d: d, v: v, end: endOf(v), stage: d.stageOf(v)}
 	l.addCounterexample()
 	for i := range l.steps {
 		l.addAttempts(&l.steps[i])
 	}
-	ranking := newRanking(l)
-	causes := ranking.causes()
-	if ranking.injected >= 0 {
-		l.steps = slices.Insert(l.steps, 0, ranking.recordStep(d.Faults[ranking.injected]))
-	}
+	return l
+}
+
+// listSteps returns the steps of the first violation, and phrases that describe what they omit.
+func listSteps(d *Data) (steps []reportStep, omissions []string) {
+	l := newStepList(d)
+	causes := newFailurePath(l).causes()
 	if d.Cause != nil {
 		earlier := eventStep(stepInvariant, d.Cause.At, describeCause(d.Cause), d.Cause.Objects().Nodes...)
 		l.steps = append(l.steps, earlier)
 	}
 	stages := l.stageSteps()
 	chosen := chooseCauses(causes, stepsMax-len(l.steps)-len(stages))
-	if len(v.Ops) == 0 && len(stages)+len(chosen)+len(l.steps) == 1 && l.stage != (Stage{}) {
+	if len(l.v.Ops) == 0 && len(stages)+len(chosen)+len(l.steps) == 1 && l.stage != (Stage{}) {
 		stages = []reportStep{stageStep(l.stage)} // the failure would be the only step
 	}
 	// Within one instant, a stage precedes its actions, and a cause its effect.
@@ -321,29 +331,37 @@ func (l *stepList) addCounterexample() {
 func (l *stepList) abridge(cited []reportStep) []reportStep {
 	l.omit(len(cited)-citedStepsMax, "more step", "of the counterexample")
 	wrong := slices.IndexFunc(cited, func(s reportStep) bool { return s.Wrong })
-	isWrite := func(op int) bool { return l.v.Ops[op].Outcome == checker.Ok && !isRead(&l.v.Ops[op]) }
 	isInCycle := func(op int) bool {
 		return slices.ContainsFunc(l.v.Arrows, func(a checker.Arrow) bool { return a.From == op || a.To == op })
 	}
-	lastWrite := -1
 	var cycle, ends []int
 	for i, s := range cited {
-		if s.to <= itemAt(cited, wrong).from && slices.ContainsFunc(s.ops, isWrite) {
-			lastWrite = i
-		}
 		if slices.ContainsFunc(s.ops, isInCycle) {
 			cycle = append(cycle, i)
 		}
 		ends = append(ends, len(cited)-1-i, i)
 	}
 	var kept []int
-	for _, i := range slices.Concat([]int{wrong, lastWrite}, cycle, ends) {
+	for _, i := range slices.Concat([]int{wrong, l.lastWrite(cited)}, cycle, ends) {
 		if i >= 0 && len(kept) < citedStepsMax && !slices.Contains(kept, i) {
 			kept = append(kept, i)
 		}
 	}
 	slices.Sort(kept)
 	return xslices.Map(kept, func(i int) reportStep { return cited[i] })
+}
+
+// lastWrite returns the index of the last step whose write was acknowledged before the wrong request began,
+// or -1.
+func (l *stepList) lastWrite(steps []reportStep) int {
+	wrong := xslices.Find(steps, func(s reportStep) bool { return s.Wrong })
+	isWrite := func(op int) bool { return l.v.Ops[op].Outcome == checker.Ok && !isRead(&l.v.Ops[op]) }
+	for i, s := range slices.Backward(steps) {
+		if s.to <= wrong.from && slices.ContainsFunc(s.ops, isWrite) {
+			return i
+		}
+	}
+	return -1
 }
 
 // isRead reports whether an operation is known to change nothing.
@@ -496,7 +514,7 @@ func (l *stepList) requestStep(r Request) reportStep {
 	}
 	l.setReceiver(&s, r.Node)
 	if r.Final {
-		s.addNote("a final check, after all faults were healed")
+		s.addNote("a final check")
 	}
 	return s
 }
@@ -506,7 +524,7 @@ func (l *stepList) setReceiver(s *reportStep, node world.NodeID) {
 	if node != 0 {
 		s.node = node
 		s.nodes = []world.NodeID{node}
-		s.Actor += " to " + l.d.nodeName(node)
+		s.Actor = s.client + " to " + l.d.nodeName(node)
 	}
 }
 

@@ -11,219 +11,112 @@ import (
 	"ordeal/world"
 )
 
-// A run has hundreds of faults, changes, actions and requests. One score ranks them as causes of
-// the violation. It is the product of three ratings: what the thing is, which objects it has
-// touched, and when it happened. Having survived shrinking adds to the score.
-//
-// The scores are judgments, and not measured probabilities. Separate limits for faults, actions and
-// requests would each be filled whether or not their entries matter, so generated calls would bury
-// the counterexample. Nearness alone would list the repeated attempts to repair a loss, and omit
-// the loss.
-
-// The ratings. Only their proportions matter.
-const (
-	likely    = 1.0
-	plausible = 0.7
-	possible  = 0.45
-	unlikely  = 0.15
-)
+// A run has hundreds of faults, changes, actions and requests. One of them becomes a step only for a
+// recorded reason, which the step states: it has touched the path of the counterexample (path.go), or
+// shrinking could not remove it.
 
 const (
-	// halfRatingDistance is the distance from the counterexample that halves the rating of a time.
-	halfRatingDistance = 500 * time.Millisecond
-	// repetitionFactor lowers the other scores of a family whenever one of its members is chosen,
-	// so that a series of transfers cannot crowd out the one crash before it.
-	repetitionFactor = 0.6
-	// sharePerCause is the share of the best score that a cause needs for each one chosen before
-	// it. The longer the list, the better the reason that it takes to extend it.
-	sharePerCause = 0.11
-	// changeScoreMin is the score below which a change cannot explain a wrong response, even if
-	// nothing else does. Every region has had a split and an election at some time.
-	changeScoreMin = 0.1
-	// fewSurvivors is the number of things of one kind up to which all that survive shrinking are
-	// likely to be needed.
-	fewSurvivors = 6
+	// causesMax bounds the causes, apart from those that shrinking has proved necessary.
+	causesMax = 6
+	// familyMax bounds those of one family, so that a series of transfers cannot displace a crash.
+	familyMax = 2
+	// causesMin is the number of causes up to which indirect and earlier ones are added.
+	causesMin = 3
 	// sameInstant is the precision with which the seconds of a record match a time.
 	sameInstant = time.Microsecond
+	// neededReason is the reason of a step without which the run has not failed.
+	neededReason = "needed: shrinking could not remove it"
 )
 
-// cause is something that may have led to the violation.
+// cause is something that has preceded the violation.
 type cause struct {
 	reportStep
+	contact
 	// family groups the causes that resemble each other.
 	family string
-	// rating is the product of the three ratings.
-	rating float64
-	// survival is the evidence from shrinking that the failure needs it, from 0 to likely.
-	survival float64
+	// position is its index among all causes.
+	position int
 }
 
-// score returns the value by which the causes are ranked.
-func (c cause) score() float64 { return c.rating + c.survival }
+// Ranks of causes, in the order in which they are chosen.
+const (
+	rankPrecursor = iota
+	rankNeeded
+	rankDirect
+	// The remaining ones only fill the list up to causesMin.
+	rankIndirect
+	rankEarlier
+	rankAside
+)
 
-// chooseCauses returns the steps of the best causes, at most limit, in the order of the argument.
-func chooseCauses(all []cause, limit int) []reportStep {
-	var chosen []int
-	bestScore := 0.0
-	for len(chosen) < min(limit, len(all)) {
-		next := 0
-		for i := range all {
-			if all[i].score() >= all[next].score() {
-				next = i
-			}
-		}
-		c := all[next]
-		bestScore = max(bestScore, min(c.score(), likely))
-		if c.score() <= bestScore*min(sharePerCause*float64(len(chosen)), plausible) {
-			break
-		}
-		chosen = append(chosen, next)
-		all[next].rating, all[next].survival = 0, 0
-		for i := range all {
-			if other := &all[i]; other.Code == c.Code && other.Text == c.Text {
-				other.rating = 0
-			} else if other.family == c.family {
-				other.rating *= repetitionFactor
-			}
-		}
-	}
-	slices.Sort(chosen)
-	return xslices.Map(chosen, func(i int) reportStep { return all[i].reportStep })
-}
-
-// ranking rates the possible causes of a violation.
-type ranking struct {
-	*stepList
-	focus Focus
-	// serving lists the nodes that have failed, or have served the counterexample.
-	serving []world.NodeID
-	// holders lists the nodes that have held the failed keys. It is empty if they are unknown.
-	holders []world.NodeID
-	// focalTimes holds the times near which a cause is likeliest.
-	focalTimes []timeRange
-	// period extends from the first step of the counterexample to the onset of the violation.
-	period timeRange
-	// injected is the result of lastInjectedError.
-	injected int
-}
-
-// newRanking returns the ranking for a list that has only the steps of the counterexample.
-func newRanking(l *stepList) *ranking {
-	r := &ranking{stepList: l, focus: NewFocus(l.v, l.d.Ranges), period: onset(l.v)}
-	r.serving = slices.Clone(r.focus.Failed.Nodes)
-	r.focalTimes = []timeRange{instant(r.period.to)}
-	for _, s := range l.steps {
-		r.serving = append(r.serving, s.nodes...)
-		if s.from == 0 || s.from > r.period.to {
-			continue
-		}
-		r.period.from = min(r.period.from, s.from)
-		if s.to == Open {
-			s.to = s.from
-		}
-		r.focalTimes = append(r.focalTimes, s.timeRange)
-	}
-	for _, held := range l.d.Ranges {
-		if r.focus.covers(held) && held.From <= l.end {
-			r.holders = append(r.holders, held.Stores...)
-		}
-	}
-	r.injected = r.lastInjectedError()
-	return r
-}
-
-// lastInjectedError returns the index in Data.Faults of the last error that was injected into a serving
-// node before the violation, or else into any node, or -1. It is a step whatever its age, because a node
-// may mishandle an error long before that shows.
-func (r *ranking) lastInjectedError() int {
-	last := -1
-	isServing := func(n world.NodeID) bool { return slices.Contains(r.serving, n) }
-	for i, f := range slices.Backward(r.d.Faults) {
-		if !f.InjectedError || f.From() > r.end {
-			continue
-		}
-		if slices.ContainsFunc(f.Nodes, isServing) {
-			return i
-		}
-		last = max(last, i)
-	}
-	return last
-}
-
-// causes returns everything that may have led to the violation.
-func (r *ranking) causes() []cause {
-	changes := r.changeCauses()
-	records := slices.DeleteFunc(r.recordCauses(), func(c cause) bool { return creditChange(changes, c) })
-	changes = slices.DeleteFunc(changes, func(c cause) bool { return len(r.v.Ops) > 0 && c.score() < changeScoreMin })
-	return slices.Concat(records, r.operatorCauses(), changes, r.hiddenCauses(), r.requestCauses())
-}
-
-// rateTime rates the interval of a cause.
-func (r *ranking) rateTime(during timeRange) (rating float64) {
-	if !isTimed(r.v) {
-		return likely
-	}
-	if r.period.distance(during) == 0 {
-		rating = plausible
-	} else if r.stage.Kind == AfterStage && during.from >= r.stage.From {
-		rating = possible // that step began on a healthy system
-	}
-	for _, focal := range r.focalTimes {
-		distance := focal.distance(during).Seconds() / halfRatingDistance.Seconds()
-		rating = max(rating, likely/(1+distance))
-	}
-	if len(r.v.Ops) > 1 && during.to < r.period.from {
-		rating *= plausible // it was over before the counterexample began
-	}
-	return rating
-}
-
-// rateObjects rates the objects that a cause has touched during an interval.
-func (r *ranking) rateObjects(o world.Objects, during timeRange) float64 {
-	touches := func(nodes []world.NodeID) bool {
-		return slices.ContainsFunc(o.Nodes, func(n world.NodeID) bool { return slices.Contains(nodes, n) })
-	}
+// rank returns one of the ranks.
+func (c cause) rank() int {
 	switch {
-	case r.rateData(o, during) == Direct:
-		return likely
-	case r.stage.Kind == AfterStage && during.to < r.stage.From:
-		return unlikely * unlikely // that step began on a healthy system
-	case touches(r.serving):
-		return likely
-	case r.focus.Rate(o, during.from, during.to) == Unrelated:
-		return 0
-	case len(r.holders) > 0 && !touches(r.holders):
-		return unlikely
+	case c.precursor != "":
+		return rankPrecursor
+	case c.isNeeded:
+		return rankNeeded
+	case c.isDirect && !c.isEarlier:
+		return rankDirect
+	case c.Kind == stepAction && !c.isDirect:
+		return rankAside
+	case c.isEarlier:
+		return rankEarlier
 	}
-	return possible
+	return rankIndirect
 }
 
-// rateData returns the relevance of the keys and regions among some objects.
-func (r *ranking) rateData(o world.Objects, during timeRange) Relevance {
-	o.Nodes = nil
-	return r.focus.Rate(o, during.from, during.to)
+// chooseCauses returns the steps of at most limit causes, in the order of the argument. Within a rank, it prefers the latest.
+func chooseCauses(all []cause, limit int) (steps []reportStep) {
+	for i := range all {
+		all[i].position = i
+	}
+	slices.SortFunc(all, func(a, b cause) int {
+		return cmp.Or(a.rank()-b.rank(), cmp.Compare(b.from, a.from), b.position-a.position)
+	})
+	var chosen []cause
+	choose := func(rankMax, perFamily, total int) {
+		for _, c := range all {
+			isSame := func(o cause) bool { return o.Code == c.Code && o.Text == c.Text && (!c.isNeeded || o.from == c.from) }
+			siblings := xslices.Count(chosen, func(o cause) bool { return o.family == c.family })
+			isOver := siblings >= perFamily || len(chosen) >= total
+			if len(chosen) < limit && c.rank() <= rankMax && (c.isNeeded || !isOver) && !slices.ContainsFunc(chosen, isSame) {
+				chosen = append(chosen, c)
+			}
+		}
+	}
+	choose(rankDirect, 1, causesMax)
+	choose(rankDirect, familyMax, causesMax)
+	choose(rankAside, familyMax, causesMin)
+	slices.SortFunc(chosen, func(a, b cause) int { return a.position - b.position })
+	for _, c := range chosen {
+		c.Reason, c.preceded = c.reason, c.precursor
+		if c.isNeeded {
+			c.Reason = neededReason
+		}
+		steps = append(steps, c.reportStep)
+	}
+	return steps
 }
 
-// creditSurvivors sets the survival of causes of one kind that shrinking has left. If it has left
-// many, or has run out of time, it has shown little about any of them.
-func (r *ranking) creditSurvivors(survivors []cause) {
-	share := min(1, fewSurvivors/float64(len(survivors)))
-	if r.d.Shrinking.TimedOut {
-		share *= possible
-	}
-	for i := range survivors {
-		survivors[i].survival = likely * share * share
-	}
+// causes returns everything that has a reason to be a step.
+func (p *failurePath) causes() []cause {
+	changes := p.changeCauses()
+	records := slices.DeleteFunc(p.recordCauses(), func(c cause) bool { return creditChange(changes, c) })
+	all := slices.Concat(records, p.operatorCauses(), changes, p.requestCauses())
+	// A wrong response has a time that matters. The damage that a check finds in a node may be older.
+	hasEarlier := len(p.v.Ops) == 0 || p.d.isShrunk()
+	return xslices.Filter(all, func(c cause) bool { return c.isNeeded || (c.reason != "" && (hasEarlier || !c.isEarlier)) })
 }
 
 // changeCauses returns the changes that began before the violation.
-func (r *ranking) changeCauses() (all []cause) {
-	for _, change := range r.d.Changes {
+func (p *failurePath) changeCauses() (all []cause) {
+	for _, change := range p.d.Changes {
 		during := timeRange{from: knownTime(cmp.Or(change.Began, change.At)), to: knownTime(change.At)}
-		if during.from > r.end {
+		if during.from > p.end {
 			continue
 		}
-		c := cause{family: string(change.Kind), reportStep: reportStep{
+		all = append(all, cause{family: string(change.Kind), contact: p.contactOfChange(change, during), reportStep: reportStep{
 			timeRange: during,
 			node:      itemAt(change.Nodes, len(change.Nodes)-1),
 			nodes:     change.Nodes,
@@ -231,52 +124,27 @@ func (r *ranking) changeCauses() (all []cause) {
 			Kind:      stepChange,
 			Label:     string(change.Kind),
 			Text:      clip(change.Text),
-		}}
-		c.rating = r.rateChange(change, during) * r.rateTime(during)
-		if change.Kind == world.Election { // it mostly follows from another cause
-			c.rating *= plausible
-		}
-		all = append(all, c)
+		}})
 	}
 	return all
 }
 
-// rateChange rates the objects of a change. Its nodes count only if no key or region has failed.
-func (r *ranking) rateChange(c Change, during timeRange) float64 {
-	objects := c.Objects()
-	keys := r.focus.Failed.Keys
-	isExcepted := func(key string) bool { return slices.Contains(c.Except, key) }
-	switch {
-	case len(keys) > 0 && xslices.Count(keys, isExcepted) == len(keys):
-		return 0
-	case !r.d.hasSeveralRegions(), slices.ContainsFunc(keys, c.Affects):
-		return likely
-	case r.rateData(objects, during) == Indirect:
-		objects.Nodes = c.Nodes
-	}
-	return r.rateObjects(objects, during)
-}
-
 // operatorCauses returns PD's operators on the failed regions that had not finished by the
-// violation. The changes show the others. An attempt explains a wrong response less often than it
-// explains an outage.
-func (r *ranking) operatorCauses() (all []cause) {
-	for _, o := range r.d.Operators {
-		during := timeRange{from: o.From, to: min(o.To, r.end)}
-		hasFinished := o.Outcome == Finished && o.To < r.end
-		if o.From > r.end || hasFinished || !r.focus.hasRegion(o.Region, during) {
+// violation. The changes show the others.
+func (p *failurePath) operatorCauses() (all []cause) {
+	for _, o := range p.d.Operators {
+		during := timeRange{from: o.From, to: min(o.To, p.end)}
+		hasFinished := o.Outcome == Finished && o.To < p.end
+		if o.From > p.end || hasFinished || !p.focus.hasRegion(o.Region, during) {
 			continue
 		}
-		c := cause{family: "operator", rating: plausible * r.rateTime(during), reportStep: reportStep{
+		c := cause{family: "operator", contact: p.contactOfAttempt(during), reportStep: reportStep{
 			timeRange: during,
 			regions:   []uint64{o.Region},
 			Kind:      stepChange,
 			Label:     o.Kind,
 			Text:      clip(fmt.Sprintf("PD tries to change region %d: %s", o.Region, o.Steps)),
 		}}
-		if len(r.v.Ops) > 0 {
-			c.rating *= possible
-		}
 		c.addNote(o.Why)
 		all = append(all, c)
 	}
@@ -301,7 +169,7 @@ func creditChange(changes []cause, fault cause) bool {
 	for i, c := range slices.Backward(changes) {
 		isSameKind := c.family == string(changeByFamily[fault.family])
 		if isSameKind && c.distance(fault.timeRange) == 0 && slices.ContainsFunc(c.regions, isOfFault) {
-			changes[i].survival = max(c.survival, fault.survival)
+			changes[i].isNeeded = c.isNeeded || fault.isNeeded
 			changes[i].addNote("requested by " + cmp.Or(fault.Actor, "the fault "+fault.Code))
 			return true
 		}
@@ -309,92 +177,68 @@ func creditChange(changes []cause, fault cause) bool {
 	return false
 }
 
-// recordCauses returns the faults and actions that may have had an effect before the violation.
-func (r *ranking) recordCauses() []cause {
-	var faults, actions []cause
-	for i, f := range r.d.Faults {
-		if i == r.injected || r.d.isRemoved(i) || f.From() > r.end || r.isFailedCall(f) || !r.mayMatter(f) {
+// recordCauses returns the faults and actions that began before the violation.
+func (p *failurePath) recordCauses() (all []cause) {
+	injected := p.lastInjectedError()
+	for i, f := range p.d.Faults {
+		if p.d.isRemoved(i) || f.From() > p.end || p.isFailedCall(f) || (f.InjectedError && i != injected) {
 			continue
 		}
-		c := cause{reportStep: r.recordStep(f), family: cmp.Or(f.Kind, f.Fault, f.StepName)}
+		c := cause{reportStep: p.recordStep(f), contact: p.contactOfRecord(f), family: cmp.Or(f.Kind, f.Fault, f.StepName)}
 		if !f.IsFault() { // the actions of a step resemble each other only if they have the same targets
 			c.family += fmt.Sprint(f.Nodes)
 		}
-		c.rating = r.rateRecord(f) * r.rateObjects(f.Objects(), c.timeRange) * r.rateTime(c.timeRange)
-		if f.HasSource() {
-			faults = append(faults, c)
-		} else {
-			actions = append(actions, c)
+		if i == injected { // a node may mishandle an error long before that shows
+			c.contact = contact{isDirect: true, reason: "the last injected error"}
+			c.family = c.reason
 		}
+		c.isNeeded = p.d.provesNeed(f)
+		all = append(all, c)
 	}
-	if r.d.Shrinking != nil {
-		r.creditSurvivors(faults)
+	return all
+}
+
+// provesNeed reports whether shrinking has tried to remove a record that it has kept. It cannot remove
+// the events of nodes.
+func (d *Data) provesNeed(f world.FaultRecord) bool {
+	if d.Shrinking == nil || d.Shrinking.TimedOut {
+		return false
 	}
-	if r.d.isShrunk() {
-		r.creditSurvivors(actions)
+	if !d.isShrunk() {
+		return f.HasSource() && len(d.Shrinking.RemovedFaults) > 0
 	}
-	return append(faults, actions...)
+	return f.HasSource() || (f.Step != 0 && !f.Inert())
+}
+
+// lastInjectedError returns the index in Data.Faults of the last error that was injected into the
+// failed node before the violation, or else into any node, or -1.
+func (p *failurePath) lastInjectedError() int {
+	last := -1
+	for i, f := range slices.Backward(p.d.Faults) {
+		if !f.InjectedError || f.From() > p.end {
+			continue
+		}
+		if slices.Contains(f.Nodes, p.responder) || (p.responder == 0 && slices.ContainsFunc(f.Nodes, p.hasNode)) {
+			return i
+		}
+		last = max(last, i)
+	}
+	return last
 }
 
 // isFailedCall reports whether a record is that of the violation's call, which is a step already.
-func (r *ranking) isFailedCall(f world.FaultRecord) bool {
-	return r.v.Call != nil && !f.HasSource() && f.From().Sub(r.v.Call.Sent).Abs() < sameInstant
+func (p *failurePath) isFailedCall(f world.FaultRecord) bool {
+	return p.v.Call != nil && !f.HasSource() && f.From().Sub(p.v.Call.Sent).Abs() < sameInstant
 }
 
 // reveals reports whether a record is that of an action whose result has revealed the violation.
-func (r *ranking) reveals(f world.FaultRecord) bool {
-	return !f.HasSource() && len(r.v.Ops) == 0 && r.v.Call == nil && f.To().Sub(r.end).Abs() < sameInstant
+func (p *failurePath) reveals(f world.FaultRecord) bool {
+	return !f.HasSource() && len(p.v.Ops) == 0 && p.v.Call == nil && f.To().Sub(p.end).Abs() < sameInstant
 }
 
-// mayMatter reports whether a record may have had an effect, or has revealed the violation.
-func (r *ranking) mayMatter(f world.FaultRecord) bool {
-	if !f.Inert() || r.reveals(f) {
-		return true
-	}
-	if !f.HasSource() {
-		return false
-	}
-	if len(f.Impairments) == 0 { // a request that the failure has interrupted lacks its evidence
-		return f.Active || (f.Evidence != "" && f.To() >= r.end)
-	}
-	// Of overlapping impairments, only one may be credited with the effect. A crash that is merely
-	// armed has none.
-	isInForce := func(i world.Impairment) bool { return i.Kind != world.NodeDisturbed && i.To() >= r.period.from }
-	return r.d.isShrunk() || slices.ContainsFunc(f.Impairments, isInForce)
-}
-
-// isOfOtherClient reports whether an impairment is that of a client outside the counterexample.
-func (r *ranking) isOfOtherClient(i world.Impairment) bool {
-	isOwn := func(o checker.Op) bool { return o.Client == i.Client }
-	return i.Kind == world.ClientImpaired && len(r.v.Ops) > 0 && !slices.ContainsFunc(r.v.Ops, isOwn)
-}
-
-// rateRecord rates what a fault or an action is.
-func (r *ranking) rateRecord(f world.FaultRecord) float64 {
-	isSevere := func(i world.Impairment) bool { return !i.Mild && i.Kind != world.NodeSlowed }
-	isMild := len(f.Impairments) > 0 && !slices.ContainsFunc(f.Impairments, isSevere)
-	switch {
-	case r.reveals(f):
-		return likely
-	case len(f.Impairments) == 1 && r.isOfOtherClient(f.Impairments[0]):
-		return unlikely
-	case f.Inert():
-		return possible
-	case isMild:
-		return plausible
-	case f.IsFault():
-		return likely
-	case f.Step == 0, f.Step == r.stage.Step: // an event of a node, or an action of the failed step
-		return plausible
-	case r.focus.Failed.SharesKeys(f.Objects()), f.Unknown && r.v.Stack != "":
-		return plausible
-	}
-	return unlikely
-}
-
-// recordStep returns the step of a fault or an action. The page's tables have the responses to
-// actions.
-func (r *ranking) recordStep(f world.FaultRecord) reportStep {
+// recordStep returns the step of a fault or an action. A fault that has waited for its opportunity begins
+// with its first impairment. The page's tables have the responses to most actions.
+func (p *failurePath) recordStep(f world.FaultRecord) reportStep {
 	s := reportStep{
 		timeRange:   intervalOf(f),
 		node:        itemAt(f.Nodes, 0),
@@ -403,14 +247,17 @@ func (r *ranking) recordStep(f world.FaultRecord) reportStep {
 		impairments: f.Impairments,
 		Kind:        stepAction,
 		Label:       cmp.Or(f.Kind, f.Fault, f.StepName, stepEvent),
-		Actor:       cmp.Or(r.d.stageOfStep(f.Step).Name, f.StepName),
+		Actor:       cmp.Or(p.d.stageOfStep(f.Step).Name, f.StepName),
 		Text:        clip(f.Description),
+	}
+	if starts := xslices.Map(f.Impairments, world.Impairment.From); len(starts) > 0 {
+		s.from = min(max(s.from, slices.Min(starts)), s.to)
 	}
 	if f.IsFault() {
 		s.Kind = stepFault
 		s.Code = clip(cmp.Or(f.Named, f.Fault, f.Kind))
 	}
-	if f.HasSource() || r.reveals(f) {
+	if f.HasSource() || p.reveals(f) || f.Inert() {
 		s.Result = clip(f.Evidence)
 	} else if f.Unknown {
 		s.Result = "unknown outcome"
@@ -418,33 +265,42 @@ func (r *ranking) recordStep(f world.FaultRecord) reportStep {
 	return s
 }
 
-// requestCauses returns the requests outside the counterexample that may matter: those that have
-// survived shrinking and, if the violation cites none, those on its keys.
-func (r *ranking) requestCauses() (all []cause) {
-	citesRequests := slices.ContainsFunc(r.steps, func(s reportStep) bool { return s.Kind == stepRequest })
-	if citesRequests && !r.d.isShrunk() {
-		return nil
-	}
-	isInert := r.d.inertRequests()
-	for _, request := range r.d.Requests {
+// requestCauses returns the requests outside the counterexample that have hidden attempts, or have survived
+// shrinking. If the violation cites no request, it adds those on its keys.
+func (p *failurePath) requestCauses() []cause {
+	citesRequests := slices.ContainsFunc(p.steps, func(s reportStep) bool { return s.Kind == stepRequest })
+	areNeeded := p.d.isShrunk() && !p.d.Shrinking.TimedOut
+	isInert := p.d.inertRequests()
+	var all, onOtherKeys []cause
+	for _, request := range p.d.Requests {
 		during := timeRange{from: request.Sent, to: request.Returned}
 		isListed := func(s reportStep) bool { return s.client == request.Client && s.from == request.Sent }
-		mayBeFailure := !citesRequests && request.Returned >= r.end
-		changesNothing := request.Final || isInert(request)
-		if request.Sent > r.end || (changesNothing && !mayBeFailure) || slices.ContainsFunc(r.steps, isListed) ||
-			len(r.d.attemptsOf(request.Client, during)) > 0 {
+		if request.Sent > p.end || request.Involved || slices.ContainsFunc(p.steps, isListed) {
 			continue
 		}
-		c := cause{reportStep: r.requestStep(request), family: stepRequest}
-		if !citesRequests && r.focus.Failed.SharesKeys(world.Objects{Keys: request.Keys}) {
-			c.rating = possible * r.rateTime(during)
+		hasHidden := slices.ContainsFunc(p.d.attemptsOf(request.Client, during), Attempt.IsHidden)
+		isIdle := (request.Final || isInert(request)) && (citesRequests || request.Returned < p.end)
+		if !hasHidden && (isIdle || (citesRequests && !areNeeded)) {
+			continue
+		}
+		c := cause{reportStep: p.requestStep(request), family: stepRequest}
+		c.isNeeded = areNeeded && !request.Final
+		switch {
+		case hasHidden:
+			p.addAttempts(&c.reportStep)
+			c.contact = contact{isDirect: true, reason: "a node acted on it without acknowledging it"}
+		case p.focus.Failed.SharesKeys(world.Objects{Keys: request.Keys}):
+			c.contact = contact{isDirect: true, isEarlier: !p.isTimely(during), reason: "used the failed key"}
+		default:
+			onOtherKeys = append(onOtherKeys, c)
+			continue
 		}
 		all = append(all, c)
 	}
-	if r.d.isShrunk() {
-		r.creditSurvivors(all)
+	if len(onOtherKeys) > familyMax { // so many only supply load
+		return all
 	}
-	return all
+	return append(all, onOtherKeys...)
 }
 
 // inertRequests returns a function that reports whether the history shows that a request has

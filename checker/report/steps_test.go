@@ -108,8 +108,11 @@ func TestIssueFollowsTheFailedRegion(t *testing.T) {
 	require.Contains(t, issue, `
 1. (1.000–6.000 s) **Plan** 'then contention seed(2)': requests compete
 2. (2.000 s) contention: merges region 2
+   - earlier, concerned the keys of the failure
 3. (3.000 s) contention: cuts the power of s1
+   - earlier, hit s1, a replica
 4. (4.000 s) contention: splits region 4
+   - earlier, concerned the keys of the failure
 5. (6.000 s) **FAILURE:** Two leaders
 `)
 	for _, want := range []string{
@@ -331,10 +334,30 @@ func TestLastingRequestHasTheTimeOfItsResponse(t *testing.T) {
 	require.Equal(t, "ok", steps[0].Result)
 }
 
-func TestUnfinishedShrinkingProvesLittle(t *testing.T) {
+func TestOnlyFinishedShrinkingProvesANeed(t *testing.T) {
 	t.Parallel()
-	r := &ranking{stepList: &stepList{d: &Data{FollowUp: FollowUp{Shrinking: &Shrinking{TimedOut: true}}}}}
-	survivors := make([]cause, 3)
-	r.creditSurvivors(survivors)
-	require.Less(t, survivors[0].score(), possible, "it would displace a change of the failed key")
+	d := staleAfterSplit()
+	d.Faults = d.Faults[:3]
+	d.Shrinking = &Shrinking{TimedOut: true}
+	require.NotContains(t, Issue(d), neededReason)
+	require.Contains(t, Issue(d), "isolate s1`\n   - hit s1, which gave the wrong response")
+	d.Shrinking.TimedOut = false
+	require.Equal(t, " 1. 0.500–0.600 s  fault: kill s1"+neededMark, d.StepLines(100)[0])
+	require.Equal(t, len(d.Faults), strings.Count(Issue(d), neededReason))
+}
+
+func TestPrecursorsLieBetweenTheWriteAndTheWrongResponse(t *testing.T) {
+	t.Parallel()
+	d := staleAfterSplit()
+	require.Equal(t, []Precursor{AfterNothing}, d.Precursors(), "the split is earlier, and the snapshot has other keys")
+	d.Changes[1].Keys = world.KeyRange{End: "p"}
+	require.Equal(t, []Precursor{AfterSnapshot}, d.Precursors())
+	require.Contains(t, render(t, d), "s1 gave the wrong response after a snapshot on s1 (step 4).")
+	d.Changes[1].Nodes = []world.NodeID{2}
+	require.Equal(t, []Precursor{AfterNothing}, d.Precursors(), "another node has installed it")
+
+	cut := world.Impairment{Kind: world.LinksCut, Node: 2, Peers: []world.NodeID{1}, FromS: 3.95, ToS: 5}
+	d.Faults[2].Impairments = []world.Impairment{cut}
+	d.Changes[0].At = at(4120)
+	require.Equal(t, []Precursor{AfterSplit, AfterDisturbance}, d.Precursors())
 }

@@ -11,8 +11,11 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// wrongMark follows the wrong response in a line of text.
-const wrongMark = "  ← WRONG"
+// In a line of text, wrongMark follows the wrong response, and neededMark a step that shrinking could not remove.
+const (
+	wrongMark  = "  ← WRONG"
+	neededMark = "  (needed)"
+)
 
 // shortAnnotationMax is the length up to which an annotation, such as a line number, is never
 // omitted.
@@ -101,7 +104,18 @@ func (s reportStep) line(width int) string {
 	case stepFailure:
 		text = "FAILURE: " + s.Text
 	}
-	return phrase.Clip(printable(text), width)
+	return phrase.Clip(printable(text), width-len(s.mark())) + s.mark()
+}
+
+// mark returns the text that ends the line of a step.
+func (s reportStep) mark() string {
+	switch {
+	case s.Wrong:
+		return wrongMark
+	case s.isNeeded:
+		return neededMark
+	}
+	return ""
 }
 
 // unknownResponseMin is the width that a long call leaves to an unknown outcome. The value that such a call
@@ -112,10 +126,7 @@ const unknownResponseMin = 20
 // An annotation that is longer than shortAnnotationMax appears only if it displaces neither of
 // them.
 func (s reportStep) requestLine(width int) string {
-	mark := ""
-	if s.Wrong {
-		mark = wrongMark
-	}
+	mark := s.mark()
 	width -= utf8.RuneCountInString(mark)
 	call := printable(s.Actor + ": " + s.Code)
 	response := " → " + printable(cmp.Or(s.excerpt, s.Result))

@@ -46,7 +46,11 @@ type view struct {
 	Headline string
 	// Sentence states the first violation, and Drawing is its picture.
 	Sentence string
-	Drawing  *drawing
+	// Precursors names the node with the wrong response, and what has preceded it. It may be "".
+	Precursors string
+	// Path shows the messages of the counterexample, or is nil.
+	Path    *diagram
+	Drawing *drawing
 	// Explanation explains the first violation, or is nil.
 	Explanation *explanation
 	// Story is nil unless a run has failed.
@@ -165,6 +169,7 @@ func (v *view) addFailure(d *Data) {
 	}
 	v.Explanation = newExplanation(d)
 	v.Sentence = phrase.Clip(d.Violations[0].Sentence(), sentenceMax)
+	v.Precursors = describePrecursors(d, v.Explanation.Steps)
 	v.Drawing = newDrawing(d, v.Explanation.Steps)
 	if check := cmp.Or(d.DetectedBy, d.Violations[0].Check); !strings.EqualFold(check, v.Headline) {
 		v.DetectedBy = check
@@ -178,6 +183,7 @@ func (v *view) addDiagnosis(d *Data, size pageLimits) {
 	}
 	v.Story = newStory(d)
 	v.Waiting = d.waiting(waitingShownMax)
+	v.Path = newPathDiagram(d, v.Explanation.Steps)
 	steps := tail(v.Explanation.Steps, size.diagrams)
 	for i := range steps {
 		steps[i].Diagram = newDiagram(d, steps[i])

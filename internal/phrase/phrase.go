@@ -208,3 +208,17 @@ func Plural[N int | uint64](n N, noun string) string {
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
+
+// And joins some items as in "a, b and c".
+func And[S ~string](items []S) string {
+	var text strings.Builder
+	for i, item := range items {
+		if i == len(items)-1 && i > 0 {
+			text.WriteString(" and ")
+		} else if i > 0 {
+			text.WriteString(", ")
+		}
+		text.WriteString(string(item))
+	}
+	return text.String()
+}
