@@ -53,9 +53,9 @@ func (in *inspector) addTo(page *report.Data, host *simulated.Host, dir string, 
 	if in == nil {
 		return nil
 	}
-	messages := slices.DeleteFunc(in.packets.Messages(r.Times.Origin, host.Party), func(m report.Message) bool {
-		return !in.KeepsMessagesAt(m.Sent)
-	})
+	messages, calls := in.packets.Messages(r.Times.Origin, host.Party)
+	messages = slices.DeleteFunc(messages, func(m report.Message) bool { return !in.KeepsMessagesAt(m.Sent) })
+	page.Inspected = &report.Inspected{Attempts: traffic.Attempts(page, calls)}
 	if err := runs.AddMessages(dir, page, messages); err != nil {
 		return err
 	}

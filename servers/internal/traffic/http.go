@@ -46,7 +46,7 @@ func (r *streamReader) packet() *packet {
 // decodeHTTP1 emits each request and each response, or the Raft messages in them.
 func (c *connection) decodeHTTP1(emit emitter) {
 	requests, responses := newStreamReader(&c.requests), newStreamReader(&c.responses)
-	for {
+	for call := uint32(1); ; call++ {
 		req, err := http.ReadRequest(requests.Reader)
 		if err != nil {
 			return
@@ -60,7 +60,7 @@ func (c *connection) decodeHTTP1(emit emitter) {
 		// A member's probes of its peers would hide the messages that matter.
 		isShown := !strings.HasPrefix(req.URL.Path, etcdProbePath)
 		if isShown {
-			emit(sent, request)
+			emit(sent, call, request)
 		}
 
 		resp, err := http.ReadResponse(responses.Reader, req)
@@ -76,7 +76,7 @@ func (c *connection) decodeHTTP1(emit emitter) {
 		response := newMessage(resp.Status, readableParts(body))
 		response.About = request.About
 		if isShown {
-			emit(sent, response)
+			emit(sent, call, response)
 		}
 	}
 }
@@ -93,6 +93,7 @@ func isHTTP2(data []byte) bool { return bytes.HasPrefix(data, []byte(http2.Clien
 
 // call is one stream of a connection of HTTP/2.
 type call struct {
+	id uint32
 	// path is the method of gRPC, such as "/etcdserverpb.KV/Put".
 	path   string
 	isGRPC bool
@@ -109,9 +110,9 @@ func (c *connection) decodeHTTP2(emit emitter) {
 		id := frame.Header().StreamID
 		if headers, ok := frame.(*http2.MetaHeadersFrame); ok && calls[id] == nil {
 			isGRPC := strings.HasPrefix(headerValue(headers, "content-type"), "application/grpc")
-			calls[id] = &call{path: headers.PseudoValue("path"), isGRPC: isGRPC}
+			calls[id] = &call{id: id, path: headers.PseudoValue("path"), isGRPC: isGRPC}
 			if !isGRPC {
-				emit(p, newMessage(headers.PseudoValue("method"), []string{calls[id].path}))
+				emit(p, id, newMessage(headers.PseudoValue("method"), []string{calls[id].path}))
 			}
 		} else if data, ok := frame.(*http2.DataFrame); ok && calls[id] != nil {
 			calls[id].addRequestData(p, data.Data(), emit)
@@ -156,7 +157,7 @@ func (c *call) addRequestData(p *packet, data []byte, emit emitter) {
 		}
 		c.about = cmp.Or(c.about, m.About)
 		if m.Text != "" {
-			emit(p, m)
+			emit(p, c.id, m)
 		}
 	}
 }
@@ -168,13 +169,13 @@ func (c *call) addResponseFrame(p *packet, frame http2.Frame, emit emitter) {
 		for _, body := range c.split(frame.Data()) {
 			m := c.describe(" response", body)
 			m.About = strings.TrimSpace(c.about + " " + m.About)
-			emit(p, m)
+			emit(p, c.id, m)
 		}
 	case *http2.MetaHeadersFrame:
 		if status := headerValue(frame, "grpc-status"); status != "" && status != "0" {
 			m := newMessage(path.Base(c.path)+" error "+status+":", []string{headerValue(frame, "grpc-message")})
 			m.About = c.about
-			emit(p, m)
+			emit(p, c.id, m)
 		}
 	}
 }

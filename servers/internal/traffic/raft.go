@@ -153,7 +153,7 @@ func decodeEtcdStream(path string, body io.Reader, from *streamReader, emit emit
 			continue // a heartbeat without a recipient keeps the link alive
 		}
 		if r.err == nil {
-			emit(sent, report.Message{Text: m.String()})
+			emit(sent, 0 /* call */, report.Message{Text: m.String()})
 		}
 	}
 }

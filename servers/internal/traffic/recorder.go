@@ -75,13 +75,16 @@ func (s *stream) packetBefore(offset int) *packet {
 // A connection has the data that its dialer has sent, and the data that it has received.
 type connection struct{ requests, responses stream }
 
-// An emitter receives a message with its fields Text, About and Region, and the packet that has carried it.
-type emitter func(*packet, report.Message)
+// An emitter receives a message with its fields Text, About and Region, and the packet that has carried it. call
+// numbers its call within the connection, or is 0 if the protocol has no calls.
+type emitter func(p *packet, call uint32, m report.Message)
 
-// Messages returns the messages in the packets, in no particular order. origin is the start of the run's
-// clock on that of the world. party returns the name of a node in a message.
-func (r *Recorder) Messages(origin time.Duration, party func(*simproc.Node) string) (all []report.Message) {
-	emit := func(p *packet, m report.Message) {
+// Messages returns the messages in the packets, in no particular order, and the calls that consist of one
+// request, in the order of sending. origin is the start of the run's clock on that of the world. party returns the
+// name of a node in a message.
+func (r *Recorder) Messages(origin time.Duration, party func(*simproc.Node) string) (all []report.Message, _ []Call) {
+	var calls callLog
+	emit := func(p *packet, call uint32, m report.Message) {
 		m.From, m.To = party(p.From), party(p.To)
 		accepting := &m.From
 		if p.FromDialer {
@@ -98,13 +101,14 @@ func (r *Recorder) Messages(origin time.Duration, party func(*simproc.Node) stri
 		}
 		if m.From != m.To {
 			all = append(all, m)
+			calls.add(p, call, m)
 		}
 	}
 	byID := map[uint64]*connection{}
 	var connections []*connection
 	for _, p := range r.packets {
 		if p.Kind == simproc.Datagram {
-			emit(p, describeBytes(p.Data))
+			emit(p, 0 /* call */, describeBytes(p.Data))
 			continue
 		}
 		c := byID[p.Connection]
@@ -122,7 +126,45 @@ func (r *Recorder) Messages(origin time.Duration, party func(*simproc.Node) stri
 	for _, c := range connections {
 		c.decode(emit)
 	}
-	return all
+	return all, calls.list()
+}
+
+// callLog pairs requests with their responses. The zero value is empty.
+type callLog struct {
+	// calls has a zero element for each stream of several requests.
+	calls []Call
+	index map[callID]int
+}
+
+// callID identifies a call within a world.
+type callID struct {
+	connection uint64
+	call       uint32
+}
+
+// add records a message of a call. The request comes first, and only the first response counts.
+func (l *callLog) add(p *packet, call uint32, m report.Message) {
+	id := callID{connection: p.Connection, call: call}
+	switch i, found := l.index[id]; {
+	case call == 0:
+	case !found && p.FromDialer:
+		if l.index == nil {
+			l.index = map[callID]int{}
+		}
+		l.index[id] = len(l.calls)
+		l.calls = append(l.calls, Call{Request: m})
+	case found && p.FromDialer:
+		l.calls[i] = Call{}
+	case found:
+		l.calls[i].Response = cmp.Or(l.calls[i].Response, m)
+	}
+}
+
+// list returns the calls in the order of sending.
+func (l *callLog) list() []Call {
+	calls := slices.DeleteFunc(l.calls, func(c Call) bool { return c.Request.From == "" })
+	slices.SortStableFunc(calls, func(a, b Call) int { return cmp.Compare(a.Request.Sent, b.Request.Sent) })
+	return calls
 }
 
 // proxyParty names the harness in the connections that it accepts. Clients accept none, so those belong to
@@ -138,7 +180,7 @@ func (c *connection) decode(emit emitter) {
 		c.decodeHTTP1(emit)
 	default:
 		for _, p := range slices.Concat(c.requests.packets, c.responses.packets) {
-			emit(p, describeBytes(p.Data))
+			emit(p, 0 /* call */, describeBytes(p.Data))
 		}
 	}
 }

@@ -57,9 +57,15 @@ func (w *wire) request(data []byte) {
 
 func (w *wire) respond(data []byte) { w.send(simproc.Packet{Kind: simproc.Data, Data: data}) }
 
+// decoded returns the messages.
+func (w *wire) decoded() []report.Message {
+	all, _ := w.Messages(0, (*simproc.Node).Name)
+	return all
+}
+
 // messages returns a line for each message.
 func (w *wire) messages() []string {
-	return xslices.Map(w.Messages(0, (*simproc.Node).Name), func(m report.Message) string {
+	return xslices.Map(w.decoded(), func(m report.Message) string {
 		text := fmt.Sprintf("%.0f %s>%s %s", m.Sent.Seconds(), m.From, m.To, m.Text)
 		if m.Region != 0 {
 			text += fmt.Sprint(" in ", m.Region)
@@ -170,7 +176,7 @@ func TestGRPC(t *testing.T) {
 		"5 a>b Put k1 c0-5",
 		"6 b>a Put error 14: no leader",
 	}, w.messages())
-	require.Equal(t, "k1 c0-5", w.Messages(0, (*simproc.Node).Name)[2].About, "a response is about its request")
+	require.Equal(t, "k1 c0-5", w.decoded()[2].About, "a response is about its request")
 }
 
 func TestOtherProtocolsShowTheirText(t *testing.T) {
@@ -185,7 +191,7 @@ func TestHarnessIsAProxyIfANodeDialsIt(t *testing.T) {
 	t.Parallel()
 	w := openEtcdStream(t, "message")
 	w.respond(chunk(sized(encode(fieldType, 8))))
-	messages := w.Messages(0, func(n *simproc.Node) string { return map[string]string{"a": "n1", "b": report.Clients}[n.Name()] })
+	messages, _ := w.Messages(0, func(n *simproc.Node) string { return map[string]string{"a": "n1", "b": report.Clients}[n.Name()] })
 	require.NotEmpty(t, messages)
 	for _, m := range messages {
 		require.ElementsMatch(t, []string{"n1", proxyParty}, []string{m.From, m.To})
