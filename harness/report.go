@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
@@ -70,24 +69,19 @@ func (res *results) completePage(sum *runs.Summary) report.Data {
 			page.Settings = append(page.Settings, name+"="+value)
 		}
 	}
-	if r, ok := res.cfg.System.(Reporter); ok {
-		r.AddToReport(&page)
-	}
-	page.ReconcileRoles()
-	addCrashWitnesses(&page)
-	locateRequests(&page)
-	page.Changes = res.record.reportedChanges(&page)
+	res.addRegionHistory(&page)
 	return page
 }
 
-// focusOf returns the focus of a violation, with the history of the regions that a Reporter
-// provides.
-func (res *results) focusOf(v *checker.Violation) report.Focus {
-	var page report.Data
+// addRegionHistory adds the additions of a Reporter to a page, with the changes and the nodes of the requests.
+func (res *results) addRegionHistory(page *report.Data) {
 	if r, ok := res.cfg.System.(Reporter); ok {
-		r.AddToReport(&page)
+		r.AddToReport(page)
 	}
-	return report.NewFocus(v, page.Ranges)
+	page.ReconcileRoles()
+	addCrashWitnesses(page)
+	locateRequests(page)
+	page.Changes = res.record.reportedChanges(page)
 }
 
 // page returns the part of the report that describes the verdict, the history and the faults.

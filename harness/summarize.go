@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/internal/cputime"
@@ -87,7 +88,10 @@ func (res *results) describeFailure(sum *runs.Summary, v *checker.Violation) {
 	sum.Headline = v.Title()
 	sum.Stack = v.Stack
 	sum.Code = res.code()
-	sum.Focus = res.focusOf(v)
+	page := res.page()
+	res.addRegionHistory(&page)
+	sum.Focus = report.NewFocus(v, page.Ranges)
+	sum.Precursors = page.Precursors()
 	sum.LatestChanges = res.record.latestChanges(sum.Focus, sum.FailureTime())
 }
 

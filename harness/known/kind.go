@@ -1,6 +1,10 @@
 package known
 
-import "slices"
+import (
+	"slices"
+
+	"ordeal/checker/anomaly"
+)
 
 // Kinds of failure that the harness itself reports in Summary.Kind. Any other kind is the title of
 // the violated checker.Property or, for a panic, its runs.PanicSite.
@@ -62,5 +66,11 @@ func isUnrecovered(kind string) bool {
 }
 
 // Alike reports whether two symptoms, or two names of checks, may stand for one failure in
-// different runs. That holds if they are equal, and for any two kinds of failure to recover.
-func Alike(a, b string) bool { return a == b || (isUnrecovered(a) && isUnrecovered(b)) }
+// different runs. That holds if they are equal, for any two kinds of failure to recover, and for a lost write or
+// a stale read whose history does not show which it is.
+func Alike(a, b string) bool {
+	mayBe := func(a, b string) bool {
+		return a == anomaly.LostOrStale && (b == anomaly.LostWrite || b == anomaly.StaleRead)
+	}
+	return a == b || (isUnrecovered(a) && isUnrecovered(b)) || mayBe(a, b) || mayBe(b, a)
+}

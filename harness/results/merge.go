@@ -101,7 +101,7 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 	for _, f := range r.Findings {
 		f.History.SeenBefore = f.History.NightlyRun != r.Latest().Number
 	}
-	r.Findings = r.Findings.Sorted()
+	r.Findings = r.Findings.Grouped()
 	return r, problems
 }
 

@@ -140,7 +140,7 @@ func findingsOf(all []Run) (rows []systemFinding) {
 	}
 	slices.SortFunc(systems, func(a, b runs.Subject) int { return cmp.Compare(a.String(), b.String()) })
 	for _, system := range systems {
-		for _, f := range bySystem[system].Sorted() {
+		for _, f := range bySystem[system].Grouped() {
 			rows = append(rows, systemFinding{Finding: f, System: system})
 		}
 	}

@@ -39,7 +39,7 @@ const (
 
 const (
 	// Format is the version of StateFile. ReadShard converts the earlier ones.
-	Format = 9
+	Format = 10
 	// ShardsMax bounds the number of shards.
 	ShardsMax = 10_000
 	// NightlyRunsMax bounds the history of nightly runs in a shard's state and on the page.

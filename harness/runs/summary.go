@@ -79,6 +79,8 @@ type Summary struct {
 	// Focus holds the keys, regions and nodes of the failure that Headline describes. It is zero if
 	// the run has not failed.
 	Focus report.Focus `json:"focus,omitzero"`
+	// Precursors lists the kinds of events that have preceded the wrong response of that failure, or is nil.
+	Precursors []report.Precursor `json:"precursors,omitempty"`
 	// LatestChanges selects the faults that request changes like those which the regions of Focus have
 	// had just before the failure. The system may have made those changes by itself.
 	LatestChanges nemesis.Selection `json:"latest_changes,omitempty"`
@@ -218,6 +220,16 @@ func (s *Summary) MainFailure() known.Failure {
 		return known.Failure{Name: s.Kind, Status: known.StatusNew, Symptom: s.Kind, Check: s.Kind}
 	}
 	return known.Failure{}
+}
+
+// HasOtherTrigger reports whether the failures of two runs seem to have different causes, because each lacks the
+// first precursor of the other.
+func (s *Summary) HasOtherTrigger(other *Summary) bool {
+	lacksTrigger := func(a, b *Summary) bool {
+		trigger := cmp.Or(cmp.Or(b.Precursors...), report.AfterNothing)
+		return trigger != report.AfterNothing && !slices.Contains(a.Precursors, trigger)
+	}
+	return lacksTrigger(s, other) && lacksTrigger(other, s)
 }
 
 // Cost returns the part of a budget that a run has used. That is its processor time. A run in

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
@@ -40,6 +41,10 @@ type Finding struct {
 	Name   string       `json:"name"`
 	Status known.Status `json:"status"`
 	Link   string       `json:"link,omitempty"`
+	// Trigger is the first of Summary.Precursors in each run, or "" if it is unknown. It is part of the identity.
+	Trigger report.Precursor `json:"trigger,omitempty"`
+	// After holds the precursors that all the runs have.
+	After []report.Precursor `json:"after,omitempty"`
 	// Runs is the number of runs in the group.
 	Runs int `json:"runs"`
 	// Example describes the run that represents the group.
@@ -172,14 +177,20 @@ func (all *Findings) Add(s *runs.Summary) *Finding {
 		return nil
 	}
 	cause := s.Cause()
-	f, _ := all.Merge(Finding{
+	run := Finding{
 		Verdict: s.Verdict,
 		Name:    cause.Name,
 		Status:  cause.Status,
 		Link:    cause.Link,
 		Runs:    1,
 		Example: exampleOf(s),
-	})
+	}
+	// A rule names the cause of a known failure, and precursors belong to the main one. A finding that an earlier
+	// version has stored keeps all the runs with its symptom.
+	if s.HasNewFailure() && cause.Name == s.MainFailure().Name && all.Find(&run) == nil {
+		run.Trigger, run.After = cmp.Or(s.Precursors...), s.Precursors
+	}
+	f, _ := all.Merge(run)
 	return f
 }
 
@@ -188,21 +199,24 @@ func (all *Findings) Add(s *runs.Summary) *Finding {
 func (all *Findings) Merge(other Finding) (f *Finding, isFirst bool) {
 	if len(*all) >= findingsMax && all.Find(&other) == nil {
 		other.Name = overflowName
-		other.Link = ""
+		other.Link, other.Trigger, other.After = "", "", nil
 	}
 	if f := all.Find(&other); f != nil {
-		f.Runs += other.Runs
+		f.count(&other)
 		return f, false
 	}
 	*all = append(*all, &other)
 	return &other, true
 }
 
-// Find returns the finding with the verdict and the cause of other, or nil.
+// Find returns the finding with the identity of other, or nil.
 func (all Findings) Find(other *Finding) *Finding {
-	return xslices.Find(all, func(f *Finding) bool {
-		return f.Verdict == other.Verdict && f.Name == other.Name && f.Status == other.Status && f.Link == other.Link
-	})
+	return xslices.Find(all, func(f *Finding) bool { return f.hasSymptomOf(other) && f.Trigger == other.Trigger })
+}
+
+// hasSymptomOf reports whether two findings have the same identity, apart from their triggers.
+func (f *Finding) hasSymptomOf(other *Finding) bool {
+	return f.Verdict == other.Verdict && f.Name == other.Name && f.Status == other.Status && f.Link == other.Link
 }
 
 // labelOrder lists the labels by their importance to the reader.

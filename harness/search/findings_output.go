@@ -74,7 +74,7 @@ func (pr printer) printTally(t *Tally, elapsed time.Duration, notes []string) {
 // important first.
 func (pr printer) printOverview(all Findings) (open Findings) {
 	w := pr.Stdout
-	findings := all.Sorted()
+	findings := all.Grouped()
 	open = xslices.Filter(findings, (*Finding).affectsVerdict)
 	isKnown := func(f *Finding) bool {
 		return (f.Status == known.StatusKnown || f.Status == known.StatusDocumented) && !f.IsFixed()
@@ -165,7 +165,7 @@ func (all Findings) printTable(w io.Writer, verbose bool) {
 		if f.Example.Dir != "" {
 			example = filepath.Base(f.Example.Dir)
 		}
-		fmt.Fprintf(table, "%5d\t%s\t%s\t%s\t%s\n", f.Runs, f.Verdict, f.Label(), example, phrase.Printable(f.Name))
+		fmt.Fprintf(table, "%5d\t%s\t%s\t%s\t%s\n", f.Runs, f.Verdict, f.Label(), example, phrase.Printable(f.Title()))
 		if f.Link != "" && verbose {
 			fmt.Fprintf(table, "\t\t\t\t%s\n", f.Link)
 		}
@@ -208,7 +208,7 @@ func (f *Finding) print(w io.Writer, steps []string, verbose bool) {
 // PrintDescription prints the lines that follow the heading of a finding. steps may be nil.
 func (f *Finding) PrintDescription(w io.Writer, steps []string, verbose bool) {
 	e := f.Example
-	lines := slices.Concat(wrapLines(e.Sentence()), steps, wrapLines(e.Code...))
+	lines := slices.Concat(wrapLines(strings.TrimSpace(f.describeTrigger()+" "+e.Sentence())), steps, wrapLines(e.Code...))
 	// The last step is the failure, so the steps are never cut. Nor is the code.
 	kept := max(len(lines), findingLinesMax-1)
 	lines = append(lines, wrapLines(f.notes(verbose)...)...)
@@ -267,7 +267,7 @@ func annotate(w io.Writer, f *Finding) {
 	escape := func(text string) string {
 		return strings.NewReplacer("%", "%25", "\n", "%0A").Replace(phrase.Printable(text))
 	}
-	title := strings.NewReplacer(":", "%3A", ",", "%2C").Replace(escape(f.Name))
+	title := strings.NewReplacer(":", "%3A", ",", "%2C").Replace(escape(f.Title()))
 	fmt.Fprintf(w, "::%s title=%s::%s\n", level, title, escape(f.Example.Reason+"\n"+f.Example.Replay))
 }
 

@@ -87,12 +87,12 @@ func (j *JUnit) addCase(c junitCase, seconds float64) {
 // AddFindings adds a test case for each finding that is not fixed. Those that do not affect the
 // verdict are skipped, with the reason.
 func (j *JUnit) AddFindings(all Findings) {
-	for _, f := range all.Sorted() {
+	for _, f := range all.Grouped() {
 		if f.IsFixed() {
 			continue
 		}
 		e := f.Example
-		name := strings.TrimSpace(f.Name + " " + f.Link)
+		name := strings.TrimSpace(f.Title() + " " + f.Link)
 		reason := fmt.Sprintf("%s, %s, such as %s: %s", f.Label(), phrase.Plural(f.Runs, "run"), e.Title, e.Reason)
 		if f.affectsVerdict() {
 			j.Add("findings", name, 0, f.Verdict, reason, e.Replay)

@@ -69,8 +69,9 @@ type search struct {
 	rateNotes   []string
 	// verdicts counts the runs of this search, by their verdicts alone.
 	verdicts Tally
-	// examples holds the summaries of the findings' first runs, or is nil if none will be shrunk.
-	examples map[*Finding]*runs.Summary
+	// examples holds the summaries of the findings' first runs by their replay commands, or is nil if none will
+	// be shrunk.
+	examples map[string]*runs.Summary
 	// matches counts the runs by the names of the rules of Config.Known that match them.
 	matches map[string]int
 	// unavailable has the reasons for the fault families that were unavailable in every run.
@@ -226,7 +227,7 @@ func (s *search) add(ctx context.Context, sum *runs.Summary) error {
 	if f != nil && f.Runs == 1 {
 		s.SetExample(ctx, f, sum)
 		if s.examples != nil {
-			s.examples[f] = sum
+			s.examples[f.Example.Replay] = sum
 		}
 	}
 

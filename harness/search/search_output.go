@@ -24,7 +24,7 @@ const barWidth = 16
 // ErrOutOfTime is the cause of a cancellation that leaves even an open-ended search incomplete.
 var ErrOutOfTime = errors.New("the search has run out of time")
 
-// SearchAndReport performs a search, prints and writes the results, and shrinks the first of the
+// SearchAndReport performs a search, prints and writes the results, and shrinks the first
 // findings. After an error or a signal, it still reports the runs that have finished, and the verdict
 // is at best INCONCLUSIVE if planned runs are missing.
 func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verdict, error) {
@@ -34,7 +34,7 @@ func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.V
 	}
 	defer release()
 	s := newSearch(sr, new(Results), hooks)
-	s.examples = map[*Finding]*runs.Summary{}
+	s.examples = map[string]*runs.Summary{}
 	err = s.run(ctx)
 	runs := s.verdicts.Count()
 	if err != nil && runs == 0 {
@@ -91,7 +91,7 @@ func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.V
 }
 
 // printOutcome prints the results of a search, whose page may be "". With mayShrink, it shrinks the
-// most important finding.
+// most important findings.
 func (s *search) printOutcome(
 	ctx context.Context, verdict checker.Verdict, elapsed time.Duration, notes []string, page string, mayShrink bool,
 ) {
@@ -99,13 +99,17 @@ func (s *search) printOutcome(
 		notes = append(notes, "coverage: "+filepath.Join(s.Out, runs.CoveragePage))
 	}
 	s.printer().printTally(&s.results.Tally, elapsed, notes)
-	if f := s.suite().PrintFindings(s.results); f != nil {
-		last := *f
+	explained := s.suite().PrintFindings(s.results)
+	for i, f := range slices.Backward(explained) {
 		if mayShrink {
-			last = s.shrinkExample(ctx, last, s.examples[f])
+			*f = s.shrinkExample(ctx, *f, s.examples[f.Example.Replay])
 		}
-		s.printer().printVerdict(verdict)
-		s.printer().printEnding(last)
+		if i == 0 {
+			s.printer().printVerdict(verdict)
+		}
+		s.printer().printEnding(*f)
+	}
+	if len(explained) > 0 {
 		return
 	}
 	s.printer().printVerdict(verdict)

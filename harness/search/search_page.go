@@ -120,7 +120,7 @@ func (s *search) writePage(
 			"Headline":    tally.Headline(elapsed),
 			"Began":       s.began.UTC().Format("2006-01-02 15:04 UTC"),
 			"Lines":       append(s.suite().Describe(tally), notes...),
-			"Findings":    s.results.Findings.Sorted(),
+			"Findings":    s.results.Findings.Grouped(),
 			"Tally":       tally,
 			"Columns":     append(faults, tally.ChangeCounts()...),
 			"Runs":        s.keptInOrder(),

@@ -159,11 +159,18 @@ func TestOutputOfFailures(t *testing.T) {
     1  FAIL          new     register-2  the run has not finished
     1  INCONCLUSIVE  new     register-3  the run has not finished
 
-FAIL in register seed 2:
-  c4 read "x" < y; two; three; and 2 more
-
 INCONCLUSIVE in register seed 3:
   too long
+
+replay: toy replay out/register-3
+report: out/register-3/summary.json
+
+FAIL in register seed 2:
+  c4 read "x" < y; two; three; and 2 more
+.* FAILURE: .*
+
+replay: toy replay out/register-2
+report: out/register-2/issue.md
 verdict: FAIL
 
 FAIL in register seed 4 and 2 more runs:

@@ -215,7 +215,7 @@ func TestShrinkToSingleMessage(t *testing.T) {
 			t.Log(text)
 			require.Equal(t, cli.ExitFail, code)
 			require.Regexp(t, `shrunk to \d+ operations and 1 fault,`, text)
-			require.Regexp(t, `fault: drops the next reply from first to c\d\n`, text)
+			require.Regexp(t, `fault: drops the next reply from first to c\d  \(needed\)\n`, text)
 
 			dir := filepath.Join(out, "register-1")
 			page, err := os.ReadFile(filepath.Join(dir, runs.ShrunkDir, runs.ReportFile))

@@ -22,9 +22,9 @@ type Suite interface {
 	Explain(ctx context.Context, s *runs.Summary) error
 	// Describe returns the lines that state what the runs have tested.
 	Describe(t *Tally) []string
-	// PrintFindings prints the part of the findings that precedes the verdict. It returns the finding
-	// that the search should shrink and describe after the verdict, or nil.
-	PrintFindings(r *Results) (last *Finding)
+	// PrintFindings prints the part of the findings that precedes the verdict. It returns those that the
+	// search should shrink and describe instead, the most important first.
+	PrintFindings(r *Results) (explained Findings)
 	// AddTestCases adds the workloads that no finding covers to a JUnit report.
 	AddTestCases(j *JUnit, t *Tally)
 }
@@ -54,14 +54,15 @@ func (printer) Explain(context.Context, *runs.Summary) error { return nil }
 // Screen implements Suite. Every run counts.
 func (printer) Screen(*runs.Summary, *Tally) (Screening, error) { return Screening{}, nil }
 
-// PrintFindings implements Suite. The most important finding comes last, where the user sees it.
-func (pr printer) PrintFindings(r *Results) (last *Finding) {
+// explainedMax bounds the findings that one search shrinks.
+const explainedMax = 3
+
+// PrintFindings implements Suite.
+func (pr printer) PrintFindings(r *Results) (explained Findings) {
 	open := pr.printOverview(r.Findings)
-	if len(open) == 0 {
-		return nil
-	}
-	open[1:].print(pr.Stdout, pr.Verbose)
-	return open[0]
+	n := min(len(open), explainedMax)
+	open[n:].print(pr.Stdout, pr.Verbose)
+	return open[:n]
 }
 
 // AddTestCases implements Suite. It adds each workload with runs that are OK.

@@ -137,7 +137,7 @@ func (s *suite) alwaysSkipped(t *search.Tally) []string {
 
 // PrintFindings implements search.Suite. It prints the unsupported tests, and then each other finding
 // with its log and its replay command. The most frequent failure comes last, next to the verdict.
-func (s *suite) PrintFindings(r *search.Results) (last *search.Finding) {
+func (s *suite) PrintFindings(r *search.Results) (explained search.Findings) {
 	w := s.searcher.Stdout
 	isUnsupported := func(f *search.Finding) bool {
 		return f.Example.Kind == kindUnsupported || f.Example.Kind == kindPartlyUnsupported

@@ -209,9 +209,9 @@ func (s *shrinker) noteOtherFailure(result *runs.Summary) {
 }
 
 // failsAlike reports whether run a has failed in the same way as the failed run b. A new
-// failure must not shrink to a known one.
+// failure must not shrink to a known one, nor to one of another finding.
 func failsAlike(a, b *runs.Summary) bool {
-	if a.Verdict != checker.FAIL || a.Cause().Status != b.Cause().Status {
+	if a.Verdict != checker.FAIL || a.Cause().Status != b.Cause().Status || a.HasOtherTrigger(b) {
 		return false
 	}
 	// Which liveness check detects a stuck system first varies between runs of the same bug.
