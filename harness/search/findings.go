@@ -45,6 +45,10 @@ type Finding struct {
 	Trigger report.Precursor `json:"trigger,omitempty"`
 	// After holds the precursors that all the runs have.
 	After []report.Precursor `json:"after,omitempty"`
+	// Also names the other new failures that all the runs have.
+	Also []string `json:"also,omitempty"`
+	// Joined names the findings of other symptoms that Findings.Grouped has added to this one.
+	Joined []string `json:"-"`
 	// Runs is the number of runs in the group.
 	Runs int `json:"runs"`
 	// Example describes the run that represents the group.
@@ -185,6 +189,8 @@ func (all *Findings) Add(s *runs.Summary) *Finding {
 		Runs:    1,
 		Example: exampleOf(s),
 	}
+	isOther := func(f known.Failure) bool { return f.Status == known.StatusNew && f.Name != cause.Name }
+	run.Also = xslices.Select(s.Failures, isOther, func(f known.Failure) string { return f.Name })
 	// A rule names the cause of a known failure, and precursors belong to the main one. A finding that an earlier
 	// version has stored keeps all the runs with its symptom.
 	if s.HasNewFailure() && cause.Name == s.MainFailure().Name && all.Find(&run) == nil {
@@ -199,7 +205,7 @@ func (all *Findings) Add(s *runs.Summary) *Finding {
 func (all *Findings) Merge(other Finding) (f *Finding, isFirst bool) {
 	if len(*all) >= findingsMax && all.Find(&other) == nil {
 		other.Name = overflowName
-		other.Link, other.Trigger, other.After = "", "", nil
+		other.Link, other.Trigger, other.After, other.Also = "", "", nil, nil
 	}
 	if f := all.Find(&other); f != nil {
 		f.count(&other)

@@ -238,6 +238,9 @@ func (f *Finding) notes(verbose bool) (lines []string) {
 	if e.Divergence != "" {
 		lines = append(lines, runs.DivergenceWarning(e.Divergence))
 	}
+	if len(f.Joined) > 0 {
+		lines = append(lines, "Some of these runs first failed with: "+strings.Join(f.Joined, "; ")+".")
+	}
 	if f.History.Regressed {
 		lines = append(lines, "This is a regression: the failure had been fixed.")
 	}

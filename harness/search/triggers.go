@@ -17,18 +17,30 @@ import (
 // are therefore also divided by their trigger, which is the first of their precursors.
 //
 // A trigger may be a coincidence, which only later runs reveal. So the findings keep each trigger apart, whatever
-// the order of the runs, and Grouped joins those that another trigger explains.
+// the order of the runs, and Grouped joins those that another trigger explains. Conversely, one bug has several
+// symptoms, and chance decides which comes first. Grouped also joins those that never occur without another.
 
 // Grouped is like Sorted, but joins each finding to the one that explains it. It returns copies.
 func (all Findings) Grouped() Findings {
 	groups := Findings(xslices.Map(all, func(f *Finding) *Finding { return new(*f) }))
+	join := func(f, other *Finding) {
+		if other != nil {
+			other.absorb(f)
+			groups = xslices.Without(groups, f)
+		}
+	}
 	for _, trigger := range report.AllPrecursors {
 		for _, f := range xslices.Filter(groups, func(f *Finding) bool { return f.Trigger == trigger }) {
-			if other := groups.explanationOf(f); other != nil {
-				other.absorb(f)
-				groups = xslices.Without(groups, f)
-			}
+			join(f, groups.explanationOf(f))
 		}
+	}
+	for _, f := range slices.Backward(groups.Sorted()) {
+		accompanies := func(other *Finding) bool {
+			isOpen := f.affectsVerdict() && other.affectsVerdict() && f.Verdict == other.Verdict
+			// A frequent failure of another workload accompanies every other bug.
+			return isOpen && other.Example.Workload == f.Example.Workload && other.Runs >= f.Runs && slices.Contains(f.Also, other.Name)
+		}
+		join(f, xslices.Find(groups.Sorted(), accompanies))
 	}
 	return groups.Sorted()
 }
@@ -53,6 +65,10 @@ func (all Findings) explanationOf(f *Finding) (best *Finding) {
 // absorb adds the runs of another finding to a copy f. The result dates from the earlier one.
 func (f *Finding) absorb(other *Finding) {
 	f.count(other)
+	f.Joined = xslices.Without(xslices.SortedSet(slices.Concat(f.Joined, other.Joined, []string{other.Name})), f.Name)
+	if f.hasTrigger() && !slices.Contains(f.After, f.Trigger) {
+		f.Trigger = ""
+	}
 	byNightlyRun := runs.AddCounts(maps.Clone(f.History.ByNightlyRun), other.History.ByNightlyRun)
 	isRegression := f.History.Regressed || other.History.Regressed
 	if other.History.Found.Before(f.History.Found) {
@@ -61,10 +77,11 @@ func (f *Finding) absorb(other *Finding) {
 	f.History.ByNightlyRun, f.History.Regressed = byNightlyRun, isRegression
 }
 
-// count adds the runs of other to f, and keeps the precursors that all of them have.
+// count adds the runs of other to f, and keeps the precursors and the failures that all of them have.
 func (f *Finding) count(other *Finding) {
 	f.Runs += other.Runs
 	f.After = xslices.Filter(f.After, func(p report.Precursor) bool { return slices.Contains(other.After, p) })
+	f.Also = xslices.Filter(f.Also, func(name string) bool { return slices.Contains(other.Also, name) })
 }
 
 // hasTrigger reports whether one kind of event has preceded all runs of the finding.

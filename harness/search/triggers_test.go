@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 )
@@ -81,6 +82,20 @@ func TestUndecidedNameJoinsTheDecidedOne(t *testing.T) {
 	all.Add(undecided)
 	all.Add(staleRead(merge))
 	require.Equal(t, []string{"2 stale read after a merge"}, titlesOf(all))
+}
+
+func TestSymptomThatNeverOccursAloneJoinsTheOther(t *testing.T) {
+	t.Parallel()
+	var all Findings
+	for _, names := range [][]string{{"lost vote"}, {"lost vote", "panic"}, {"two leaders", "lost vote"}, {"panic"}} {
+		s := &runs.Summary{Verdict: checker.FAIL}
+		for _, name := range names {
+			s.Failures = append(s.Failures, known.Failure{Name: name, Status: known.StatusNew})
+		}
+		all.Add(s)
+	}
+	require.Equal(t, []string{"3 lost vote", "1 panic"}, titlesOf(all))
+	require.Equal(t, []string{"two leaders"}, all.Grouped()[0].Joined)
 }
 
 func TestStoredFindingKeepsItsSymptom(t *testing.T) {
