@@ -126,7 +126,7 @@ func (in *actorInspector) attempts(v *checker.Violation, h *checker.History) (al
 			subject := fmt.Sprintf("%s of %s", a.Call, a.Client)
 			if a.IsHidden() && a.Refused && len(v.Ops) > 0 {
 				hidden = in.addSite(hidden, last, subject)
-			} else if last != nil && o.ID != 0 && o.ID == v.Wrong {
+			} else if last != nil && o.ID != 0 && o.ID == v.Wrong && (o.Store == 0 || world.NodeID(o.Store) == c.To) {
 				wrong = in.addSite(nil, last, subject)
 			}
 		}

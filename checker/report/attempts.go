@@ -87,8 +87,8 @@ func (s reportStep) asSeenByClient() Attempt {
 	return a
 }
 
-// at returns the time of the response, or else that of the call.
-func (a Attempt) at() world.Time { return cmp.Or(a.Answered, a.Sent) }
+// at returns the time at which the node has received the call, or the nearest one that is known.
+func (a Attempt) at() world.Time { return cmp.Or(a.Arrived, a.Answered, a.Sent) }
 
 // attemptsOf returns the attempts of the request that a client has made during a period.
 func (d *Data) attemptsOf(client string, during timeRange) []Attempt {
@@ -112,10 +112,11 @@ func (l *stepList) locate(s *reportStep, attempts []Attempt) {
 	if len(distinct(accepted, func(a *Attempt) world.NodeID { return a.Node })) == 1 {
 		last = accepted[len(accepted)-1]
 	}
-	if only := xslices.SortedSet(s.receivers); s.node == 0 && len(only) == 1 {
-		l.setReceiver(s, only[0])
-	}
 	l.setReceiver(s, last.Node)
+	if s.node == 0 && len(arrived) > 0 { // as the parts of a transaction have several nodes
+		s.nodes = xslices.SortedSet(s.receivers)
+		s.Actor += " to " + xslices.Join(s.nodes, ", ", l.d.nodeName)
+	}
 	for _, a := range arrived {
 		if last.Node != 0 && a.Via == s.node && a.Sent >= last.Sent && a.Answered != 0 && a.Loss == "" {
 			s.Actor = fmt.Sprintf("%s to %s via %s", s.client, l.d.nodeName(a.Node), l.d.nodeName(last.Node))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"slices"
+	"strconv"
 	"strings"
 
 	"ordeal/checker"
@@ -213,7 +214,8 @@ func (il *illustrator) addRequest(s reportStep) {
 	if s.Wrong {
 		c.Paragraphs[0].Text += ": wrong response"
 		write(&c, figure.Bold, "legal", describeLegal(il.v.Legal))
-		if len(il.v.Legal) > 1 {
+		isShown := func(o checker.Op) bool { return slices.Contains(il.v.Legal, strconv.Quote(o.Value)) }
+		if len(il.v.Legal) > 1 || (len(il.v.Legal) == 1 && !slices.ContainsFunc(il.v.Ops, isShown)) {
 			write(&c, figure.Plain, "note", "(counting all writes, shown or not)")
 		}
 		if len(il.v.Legal) == 0 && len(s.ops) > 0 {

@@ -143,11 +143,12 @@ func (p *failurePath) contactOfChange(c Change, during timeRange) contact {
 		return p.contactOfAttempt(during)
 	case c.Kind == world.SnapshotInstall || c.Kind == world.MembershipChange: // these concern single replicas
 		return p.dated(cmp.Or(p.contactOfNodes(c.Nodes, kind), contact{reason: "changed the replicas"}), during)
-	case !p.d.hasSeveralRegions():
-		return p.dated(contact{isDirect: true, precursor: kind, reason: "changed the cluster"}, during)
 	}
-	return p.dated(contact{isDirect: true, precursor: kind, reason: "changed the region of the failure"}, during)
+	return p.dated(contact{isDirect: true, precursor: kind, reason: onKeysReason}, during)
 }
+
+// onKeysReason is the reason of something that has concerned the failed keys, or their region.
+const onKeysReason = "concerned the keys of the failure"
 
 // contactOfAttempt returns the contact of a change of the failed objects that did not happen. That explains
 // an outage more often than a wrong response.
@@ -179,7 +180,7 @@ func (p *failurePath) contactOfRecord(f world.FaultRecord) contact {
 	case !f.IsFault() && f.Step != 0 && len(p.v.Ops) > 0 && !p.focus.Failed.SharesKeys(data):
 		return contact{} // what such a call has done to the keys is a change of its own
 	case onData == Direct:
-		return p.dated(contact{isDirect: true, reason: "concerned the keys of the failure"}, during)
+		return p.dated(contact{isDirect: true, reason: onKeysReason}, during)
 	case len(f.Nodes) > 0:
 		c := p.contactOfNodes(f.Nodes, "")
 		c.isDirect = c.isDirect && (f.IsFault() || len(p.nodes) > 0)
@@ -225,5 +226,7 @@ func (p *failurePath) contactOfImpairments(f world.FaultRecord, onData Relevance
 	if all = xslices.Filter(all, func(c cause) bool { return c.reason != "" }); len(all) == 0 {
 		return contact{}
 	}
-	return slices.MinFunc(all, func(a, b cause) int { return a.rank() - b.rank() }).contact
+	return slices.MinFunc(all, func(a, b cause) int {
+		return cmp.Or(a.rank()-b.rank(), slices.Index(AllPrecursors, a.precursor)-slices.Index(AllPrecursors, b.precursor))
+	}).contact
 }

@@ -1,12 +1,8 @@
 package report
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
-	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -72,28 +68,4 @@ func (d *Data) Precursors() []Precursor {
 		return []Precursor{AfterNothing}
 	}
 	return found
-}
-
-// describePrecursors returns a sentence that names the node with the wrong response, and the steps that are
-// its precursors. It returns "" if that node is unknown.
-func describePrecursors(d *Data, steps []reportStep) string {
-	wrong := xslices.Find(steps, func(s reportStep) bool { return s.Wrong })
-	precursors := d.Precursors()
-	if wrong.node == 0 || len(precursors) == 0 || d.Source != "" {
-		return ""
-	}
-	node := d.nodeName(wrong.node)
-	if precursors[0] == AfterNothing {
-		return fmt.Sprintf("%s gave the wrong response. Since the last write, no fault had hit it, and its keys and "+
-			"their leader had not moved.", node)
-	}
-	describe := func(kind Precursor) string {
-		text := strings.Replace(string(kind), "the responding node", node, 1)
-		isOfKind := func(s reportStep) bool { return s.preceded == kind }
-		if numbers := xslices.Select(steps, isOfKind, func(s reportStep) int { return s.Number }); len(numbers) > 0 {
-			text += " (step " + strconv.Itoa(slices.Max(numbers)) + ")"
-		}
-		return text
-	}
-	return fmt.Sprintf("%s gave the wrong response after %s.", node, phrase.And(xslices.Map(precursors, describe)))
 }

@@ -76,8 +76,8 @@ type reportStep struct {
 	receivers []world.NodeID
 	// isNeeded is set if shrinking could not remove the step.
 	isNeeded bool
-	// preceded is the precursor of the wrong response that the step is, or "".
-	preceded Precursor
+	// isPrecursor is set if the step is a Precursor of the wrong response.
+	isPrecursor bool
 
 	// Number counts from 1.
 	Number int

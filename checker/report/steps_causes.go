@@ -90,7 +90,7 @@ func chooseCauses(all []cause, limit int) (steps []reportStep) {
 	choose(rankAside, familyMax, causesMin)
 	slices.SortFunc(chosen, func(a, b cause) int { return a.position - b.position })
 	for _, c := range chosen {
-		c.Reason, c.preceded = c.reason, c.precursor
+		c.Reason, c.isPrecursor = c.reason, c.precursor != ""
 		if c.isNeeded {
 			c.Reason = neededReason
 		}
@@ -104,9 +104,10 @@ func (p *failurePath) causes() []cause {
 	changes := p.changeCauses()
 	records := slices.DeleteFunc(p.recordCauses(), func(c cause) bool { return creditChange(changes, c) })
 	all := slices.Concat(records, p.operatorCauses(), changes, p.requestCauses())
-	// A wrong response has a time that matters. The damage that a check finds in a node may be older.
-	hasEarlier := len(p.v.Ops) == 0 || p.d.isShrunk()
-	return xslices.Filter(all, func(c cause) bool { return c.isNeeded || (c.reason != "" && (hasEarlier || !c.isEarlier)) })
+	// The damage that a check finds in a node may be old. A wrong response has a time that matters, but shrinking
+	// has also left its few faults for a reason.
+	mayBeOld := func(c cause) bool { return len(p.v.Ops) == 0 || (p.d.isShrunk() && c.Kind != stepChange) }
+	return xslices.Filter(all, func(c cause) bool { return c.isNeeded || (c.reason != "" && (!c.isEarlier || mayBeOld(c))) })
 }
 
 // changeCauses returns the changes that began before the violation.

@@ -352,7 +352,7 @@ func TestPrecursorsLieBetweenTheWriteAndTheWrongResponse(t *testing.T) {
 	require.Equal(t, []Precursor{AfterNothing}, d.Precursors(), "the split is earlier, and the snapshot has other keys")
 	d.Changes[1].Keys = world.KeyRange{End: "p"}
 	require.Equal(t, []Precursor{AfterSnapshot}, d.Precursors())
-	require.Contains(t, render(t, d), "s1 gave the wrong response after a snapshot on s1 (step 4).")
+	require.Contains(t, render(t, d), "s1 gave the wrong response after step 4 (snapshot).")
 	d.Changes[1].Nodes = []world.NodeID{2}
 	require.Equal(t, []Precursor{AfterNothing}, d.Precursors(), "another node has installed it")
 

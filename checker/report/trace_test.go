@@ -23,7 +23,7 @@ import (
 
 var (
 	traceSeed = flag.Int("trace.seed", 1, "first seed of TestPicturesAgreeWithTraces")
-	traceRuns = flag.Int("trace.runs", 36, "runs of each of its searches")
+	traceRuns = flag.Int("trace.runs", 48, "runs of each of its searches")
 )
 
 // TestPicturesAgreeWithTraces compares each request, role and fault in the pictures of failed runs with the

@@ -46,8 +46,8 @@ type view struct {
 	Headline string
 	// Sentence states the first violation, and Drawing is its picture.
 	Sentence string
-	// Precursors names the node with the wrong response, and what has preceded it. It may be "".
-	Precursors string
+	// Summary is the result of summarize.
+	Summary string
 	// Path shows the messages of the counterexample, or is nil.
 	Path    *diagram
 	Drawing *drawing
@@ -169,7 +169,7 @@ func (v *view) addFailure(d *Data) {
 	}
 	v.Explanation = newExplanation(d)
 	v.Sentence = phrase.Clip(d.Violations[0].Sentence(), sentenceMax)
-	v.Precursors = describePrecursors(d, v.Explanation.Steps)
+	v.Summary = summarize(d, v.Explanation.Steps)
 	v.Drawing = newDrawing(d, v.Explanation.Steps)
 	if check := cmp.Or(d.DetectedBy, d.Violations[0].Check); !strings.EqualFold(check, v.Headline) {
 		v.DetectedBy = check
