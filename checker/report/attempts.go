@@ -56,6 +56,9 @@ func (a Attempt) outcome(d *Data) string {
 		return fmt.Sprintf("%s did not receive the %s: %s", node, a.Call, a.Loss)
 	}
 	text := fmt.Sprintf("%s %s the %s, and ", node, cmp.Or(a.Did, "received"), a.Call)
+	if a.IsHidden() && a.Arrived != 0 && a.Answered != 0 { // its note begins with the arrival
+		text += fmt.Sprintf("at %.3f s ", a.Answered.Seconds())
+	}
 	switch {
 	case a.Answered == 0:
 		return text + "did not answer"
@@ -114,7 +117,12 @@ func (l *stepList) locate(s *reportStep, attempts []Attempt) {
 	}
 	l.setReceiver(s, last.Node)
 	if s.node == 0 && len(arrived) > 0 { // as the parts of a transaction have several nodes
-		s.nodes = xslices.SortedSet(s.receivers)
+		keys := xslices.Map(s.ops, func(op int) string { return l.v.Ops[op].Key })
+		hasKey := func(a Attempt) bool { return namesAny(a.Text, keys) }
+		if own := xslices.Filter(accepted, hasKey); len(own) > 0 {
+			arrived = own
+		}
+		s.nodes = xslices.SortedSet(xslices.Map(arrived, func(a Attempt) world.NodeID { return a.Node }))
 		s.Actor += " to " + xslices.Join(s.nodes, ", ", l.d.nodeName)
 	}
 	for _, a := range arrived {

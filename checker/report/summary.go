@@ -22,23 +22,28 @@ func summarize(d *Data, steps []reportStep) string {
 	}
 	events := xslices.Filter(steps, func(s reportStep) bool { return s.Kind == stepFault || s.Kind == stepChange })
 	named := xslices.Filter(events, func(s reportStep) bool { return s.isPrecursor || s.isNeeded })
+	if proven := xslices.Filter(named, func(s reportStep) bool { return s.isPrecursor && s.isNeeded }); len(proven) > 0 {
+		named = proven
+	}
 	describe := func(s reportStep) string { return fmt.Sprintf("step %d (%s)", s.Number, s.Label) }
 	sentences := []string{subject + "."}
 	switch {
 	case len(named) > 0:
 		sentences[0] = fmt.Sprintf("%s after %s.", subject, phrase.And(xslices.Map(tail(named, namedStepsMax), describe)))
 	case len(events) == 0:
-		sentences = append(sentences, "No fault or change was involved.")
+		sentences = append(sentences, "No injected fault or change touched these steps.")
 	case slices.Equal(d.Precursors(), []Precursor{AfterNothing}):
 		sentences = append(sentences, "No fault or change had reached it since the previous write.")
 	}
 	for _, s := range steps {
 		for _, a := range head(xslices.Filter(d.attemptsOf(s.client, s.timeRange), Attempt.IsHidden), 1) {
-			sentences = append(sentences, fmt.Sprintf("%s had %s step %d, but not acknowledged it.", d.nodeName(a.Node), a.Did, s.Number))
+			sentences = append(sentences, fmt.Sprintf("In step %d, %s %s an attempt that it did not acknowledge.",
+				s.Number, d.nodeName(a.Node), a.Did))
 		}
 		isDuring := func(c reportStep) bool { return c.Kind == stepChange && c.from < s.from && s.from < c.to }
 		if change := xslices.Find(named, isDuring); change.Number != 0 && len(s.ops) > 0 && !s.Wrong && s.node != 0 {
-			sentences = append(sentences, fmt.Sprintf("%s accepted step %d during that %s.", d.nodeName(s.node), s.Number, change.Label))
+			sentences = append(sentences, fmt.Sprintf("%s accepted step %d during step %d.",
+				d.nodeName(s.node), s.Number, change.Number))
 		}
 	}
 	return strings.Join(head(sentences, namedStepsMax), " ")

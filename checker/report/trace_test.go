@@ -166,11 +166,14 @@ func (tr trace) refuteRole(r report.Role, node string) trace {
 	})
 }
 
+// turnMax bounds the time for which a simulated process runs on, once a fault has begun.
+const turnMax = 5 * time.Millisecond
+
 // refuteImpairment returns the messages that have passed although an impairment rules that out.
 func (tr trace) refuteImpairment(i world.Impairment, name func(world.NodeID) string) trace {
-	return xslices.Filter(tr.from(name(i.Node), i.From().Add(time.Millisecond), i.To()-1), func(m report.Message) bool {
+	return xslices.Filter(tr.from(name(i.Node), i.From().Add(turnMax), i.To()-1), func(m report.Message) bool {
 		isCut := i.Kind == world.LinksCut && slices.Contains(xslices.Map(i.Peers, name), m.To)
-		isStopped := (i.Kind == world.NodeDown || i.Kind == world.NodePaused) && m.Text != "connection reset"
+		isStopped := (i.Kind == world.NodeDown || i.Kind == world.NodePaused) && !strings.HasPrefix(m.Text, "connection reset")
 		return (isCut || isStopped) && m.Arrived != 0 && m.Arrived < i.To()
 	})
 }
