@@ -103,8 +103,8 @@ type client struct {
 	//
 	// Example: etcd
 	Protocol string `yaml:"protocol" jsonschema:"required"`
-	// Port is the port on which each node serves clients. It is short for `address: $HOST:PORT`. A
-	// built-in client needs either `port` or `address`.
+	// Port is the port on which each node serves clients. It is short for `address: $HOST:PORT`, or with
+	// `not_leader` for the list of all nodes. A built-in client needs either `port` or `address`.
 	//
 	// Example: 2379
 	Port string `yaml:"port"`
@@ -178,6 +178,9 @@ func (a loader) parseAddress(node *yaml.Node) error {
 		return errorAt(line, "%v", err)
 	}
 	c.Address = template{text: "$HOST:" + c.Port, line: line}
+	if hasKey(node, "not_leader") {
+		c.Address.text += ",${others $HOST:" + c.Port + "}"
+	}
 	return nil
 }
 

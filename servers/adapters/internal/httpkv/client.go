@@ -3,6 +3,7 @@ package httpkv
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,7 +12,9 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"ordeal/servers"
@@ -35,6 +38,12 @@ type client struct {
 	headers map[string]string
 	// header holds those headers for the current operation.
 	header http.Header
+	// scheme is "http://" or "https://".
+	scheme string
+	// id and sequence are the values of $CLIENT and $SEQ. id is 0 if the next operation needs a new one.
+	id, sequence uint64
+	// lastResponse holds the headers and the body of the last rejection, which may name the leader.
+	lastResponse string
 
 	// These are the compiled templates. One that was omitted has an empty Path.
 	get       operation
@@ -56,15 +65,21 @@ type client struct {
 	asked string
 }
 
+// lastID is the latest value of $CLIENT in this process.
+var lastID atomic.Uint64
+
+// errRepeatable marks a response to a write that may have taken effect, but can be sent again.
+var errRepeatable = errors.New("not the leader")
+
 // Protocol is the client of [NewClient] for an ordeal.yaml, whose keys are those of [Templates].
 var Protocol = spec.NewProtocol("http", NewClient).Verbatim().Escaping(encode)
 
-// NewClient returns a client of the server at addr (host:port), which must not require TLS. The
+// NewClient returns a client of the server at addr (host:port). The
 // client connects on its first call and after any failure. It is not safe for concurrent use.
 //
 // For a server whose followers neither forward nor redirect, addr may be a comma-separated list. If
-// the response of the first address matches t.NoEffect, the operation goes to the others in turn,
-// for as long as it has no effect. One of those that fails in another way, as by a timeout, is
+// the response of the first address matches t.NoEffect or t.NotLeader, the operation goes to the
+// others in turn, for as long as they reject it too. One of those that fails in another way, as by a timeout, is
 // tried last from then on.
 //
 // Otherwise, a write is sent again only to follow a redirect that has status 307 or 308 or matches
@@ -75,11 +90,15 @@ func NewClient(addr string, t Templates) (servers.Client, error) {
 	if len(addrs) == 0 {
 		return nil, errors.New("want an address, such as $HOST:8080")
 	}
-	if strings.Contains(addr, ",") && t.NoEffect == "" {
-		return nil, errors.New("a list of addresses needs no_effect, the pattern of a follower's response")
+	if strings.Contains(addr, ",") && t.NoEffect == "" && t.NotLeader == "" {
+		return nil, errors.New("a list of addresses needs no_effect or not_leader, the pattern of a follower's response")
 	}
 
 	c := &client{addrs: addrs, headers: t.Headers, conns: map[string]*http.ClientConn{}, failing: map[string]bool{}}
+	c.scheme = "http://"
+	if t.TLS {
+		c.scheme = "https://"
+	}
 	absent := cmp.Or(t.Absent, "404")
 	notSwapped := cmp.Or(t.NotSwapped, "412")
 	var getErr, putErr, deleteErr, swapErr, createErr, appendErr, incrementErr error
@@ -106,7 +125,7 @@ func (c *client) Close() {
 
 // Redirected implements servers.Redirected. It reports whether the last request went to another
 // node than the client's own.
-func (c *client) Redirected() bool { return !strings.HasPrefix(c.target, "http://"+c.addrs[0]+"/") }
+func (c *client) Redirected() bool { return !strings.HasPrefix(c.target, c.scheme+c.addrs[0]+"/") }
 
 // Receiver implements servers.Receiver.
 func (c *client) Receiver() string { return c.target }
@@ -188,7 +207,12 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 	if op.Path == "" {
 		return nil, workloads.NoEffect(fmt.Errorf("%s: %w", op.name, errors.ErrUnsupported))
 	}
-	values := map[string]string{"$": "$"}
+	if c.id == 0 {
+		c.id, c.sequence = lastID.Add(1), 0
+	}
+	c.sequence++
+	id, sequence := strconv.FormatUint(c.id, 10), strconv.FormatUint(c.sequence, 10)
+	values := map[string]string{"$": "$", "CLIENT": id, "SEQ": sequence, "REQUEST": "r" + id + "-" + sequence}
 	for i, text := range []string{key, value, old}[:len(op.variables)] {
 		values[op.variables[i]] = encode(text)
 	}
@@ -199,22 +223,36 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 			c.header.Set(name, text)
 		}
 	}
-	path := os.Expand(op.Path, lookup)
-	body := os.Expand(op.Body, lookup)
-
-	c.asked = ""
-	match, err := c.follow(ctx, op, "http://"+c.addrs[0]+path, body)
-	if !errors.Is(err, servers.ErrRejected) {
-		return match, err // other nodes must not hide that this one is down
+	match, err := c.tryNodes(ctx, op, os.Expand(op.Path, lookup), os.Expand(op.Body, lookup))
+	if err != nil {
+		c.id = 0 // a session may have only one request in progress, and no gaps
 	}
-	rejection := err
-	for _, addr := range slices.Clone(c.addrs[1:]) {
+	return match, err
+}
+
+// tryNodes sends an operation to the client's own node, and after a rejection to the others. Its results are
+// those of do.
+func (c *client) tryNodes(ctx context.Context, op operation, path, body string) ([]string, error) {
+	c.asked = ""
+	match, rejection := c.follow(ctx, op, c.scheme+c.addrs[0]+path, body)
+	if !isRefusal(rejection) {
+		return match, rejection // other nodes must not hide that this one is down
+	}
+	fallbacks := slices.Clone(c.addrs[1:])
+	if i := slices.IndexFunc(fallbacks, func(addr string) bool { return strings.Contains(c.lastResponse, addr) }); i > 0 {
+		fallbacks[0], fallbacks[i] = fallbacks[i], fallbacks[0]
+	}
+	for _, addr := range fallbacks {
 		if hasExpired(ctx) {
 			break
 		}
-		match, err := c.follow(ctx, op, "http://"+addr+path, body)
+		match, err := c.follow(ctx, op, c.scheme+addr+path, body)
 		isNewFailure := c.noteResult(addr, err)
-		if errors.Is(err, workloads.ErrNoEffect) && !hasExpired(ctx) {
+		if errors.Is(err, errRepeatable) {
+			rejection = err
+		}
+		hadNoEffect := errors.Is(err, workloads.ErrNoEffect)
+		if (hadNoEffect || isRefusal(err)) && !hasExpired(ctx) {
 			continue
 		}
 		// An address that had failed before is reached only after all others have rejected the
@@ -224,9 +262,17 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 		} else if err != nil {
 			err = fmt.Errorf("%v; then %s: %w", rejection, addr, err) // only err decides the outcome
 		}
+		if hadNoEffect && errors.Is(rejection, errRepeatable) {
+			return nil, rejection
+		}
 		return match, err
 	}
 	return nil, rejection
+}
+
+// isRefusal reports whether another node may be tried after an error.
+func isRefusal(err error) bool {
+	return errors.Is(err, servers.ErrRejected) || errors.Is(err, errRepeatable)
 }
 
 // hasExpired reports whether no time is left. A dial may time out just before ctx.Err reports that.
@@ -239,7 +285,7 @@ func hasExpired(ctx context.Context) bool {
 // rejection. It reports whether that failure is the first in a row.
 func (c *client) noteResult(addr string, err error) (isNewFailure bool) {
 	hadFailed := c.failing[addr]
-	c.failing[addr] = err != nil && !errors.Is(err, servers.ErrRejected)
+	c.failing[addr] = err != nil && !isRefusal(err)
 	if !c.failing[addr] {
 		return false
 	}
@@ -250,7 +296,13 @@ func (c *client) noteResult(addr string, err error) (isNewFailure bool) {
 
 // follow sends an operation to the URL target and follows redirects. Its results are those of do.
 // Exceeding redirectsMax has no effect, because every response so far was a rejection.
-func (c *client) follow(ctx context.Context, op operation, target, body string) ([]string, error) {
+func (c *client) follow(ctx context.Context, op operation, target, body string) (_ []string, err error) {
+	// A server that recognizes repetitions may redirect a write that it has already proposed.
+	defer func(first string) {
+		if op.isIdentified && op.name != "get" && c.target != first && errors.Is(err, workloads.ErrNoEffect) {
+			err = fmt.Errorf("%w: %v", errRepeatable, err)
+		}
+	}(target)
 	for range redirectsMax + 1 {
 		c.target = target
 		r, text, err := c.send(ctx, op.Method, target, body)
@@ -261,12 +313,21 @@ func (c *client) follow(ctx context.Context, op operation, target, body string) 
 		isRedirect := r.StatusCode >= http.StatusMultipleChoices && r.StatusCode < http.StatusBadRequest
 		next, err := r.Location()
 		if err == nil && isRedirect && op.mayResend(r.StatusCode, text) {
+			if next.Path == "" || next.Path == "/" { // the response names only the node
+				next.Path, next.RawQuery = r.Request.URL.Path, r.Request.URL.RawQuery
+			}
 			target = next.String()
 			continue
 		}
 
+		pointsElsewhere := op.notLeader.MatchString(text)
+		if pointsElsewhere {
+			c.lastResponse = fmt.Sprint(r.Header, text)
+		}
 		switch {
-		case op.isRejection(text):
+		case pointsElsewhere && op.isIdentified && op.name != "get" && !op.isRejection(text):
+			return nil, fmt.Errorf("%w: %w", errRepeatable, op.responseError(text))
+		case op.isRejection(text), pointsElsewhere && op.name == "get":
 			return nil, workloads.NoEffect(fmt.Errorf("%w: %w", servers.ErrRejected, op.responseError(text)))
 		case op.negative.MatchString(text):
 			return nil, nil
@@ -320,7 +381,9 @@ func (c *client) send(ctx context.Context, method, target, body string) (*http.R
 	host := net.JoinHostPort(request.URL.Hostname(), cmp.Or(request.URL.Port(), "80"))
 	conn := c.conns[host]
 	if conn == nil || conn.Err() != nil {
-		conn, err = (&http.Transport{DialContext: servers.DialerOf(ctx)}).NewClientConn(ctx, request.URL.Scheme, host)
+		// The nodes of a test have certificates of their own making.
+		transport := &http.Transport{DialContext: servers.DialerOf(ctx), TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+		conn, err = transport.NewClientConn(ctx, request.URL.Scheme, host)
 		if err != nil {
 			return nil, "", workloads.NoEffect(err)
 		}

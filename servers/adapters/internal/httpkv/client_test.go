@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -342,4 +344,91 @@ func TestHeadersHaveVariables(t *testing.T) {
 	_, err = c.(*client).CompareAndSwap(t.Context(), "k", workloads.Some("1"), "2")
 	require.NoError(t, err)
 	require.Equal(t, "[k-2-$1] [1]", <-seen)
+}
+
+// cluster starts a server for each handler, and returns a client of the first that knows them all.
+func cluster(t *testing.T, templates Templates, handlers ...http.HandlerFunc) (c servers.Client, addrs []string) {
+	for _, handler := range handlers {
+		server := httptest.NewServer(handler)
+		t.Cleanup(server.Close)
+		addrs = append(addrs, server.Listener.Addr().String())
+	}
+	c, err := NewClient(strings.Join(addrs, ","), templates)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c, addrs
+}
+
+func TestRequestsAreIdentified(t *testing.T) {
+	t.Parallel()
+	identified := templates()
+	identified.Headers = map[string]string{"X-ID": "$CLIENT $SEQ $REQUEST"}
+	var clients, sequences, requests []string
+	_, c := serve(t, identified, func(w http.ResponseWriter, r *http.Request) {
+		id := strings.Fields(r.Header.Get("X-ID"))
+		clients, sequences, requests = append(clients, id[0]), append(sequences, id[1]), append(requests, id[2])
+		if r.URL.Path == "/fails" {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
+	for _, key := range []string{"k", "fails", "k"} {
+		require.Equal(t, key == "fails", c.Put(t.Context(), key, "v") != nil)
+	}
+	require.Equal(t, []string{"1", "2", "1"}, sequences)
+	require.Equal(t, clients[0], clients[1])
+	require.NotEqual(t, clients[1], clients[2], "the failed request may still be in progress")
+	require.Len(t, slices.Compact(slices.Sorted(slices.Values(requests))), 3)
+
+	identified.Headers = map[string]string{"X-Seq": "$SEQ"}
+	_, err := NewClient("host:1", identified)
+	require.ErrorContains(t, err, "$SEQ needs $CLIENT")
+}
+
+func TestWriteGoesToTheLeaderOnlyIfThatIsSafe(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		header, noEffect string
+		leaderStatus     int
+		want, wantPath   string
+	}{
+		"no identity":            {"", "", http.StatusOK, "unknown", "a"},
+		"no effect":              {"", "421", http.StatusOK, "ok", "ac"},
+		"identity":               {"$REQUEST", "", http.StatusOK, "ok", "ac"},
+		"identity and no leader": {"$REQUEST", "503", http.StatusServiceUnavailable, "unknown", "acb"},
+	} {
+		var path string
+		var addrs, ids []string
+		node := func(name string, status int) http.HandlerFunc {
+			return func(w http.ResponseWriter, r *http.Request) {
+				path, ids = path+name, append(ids, r.Header.Get("X-ID"))
+				w.Header().Set("X-Leader", "http://"+addrs[2])
+				w.WriteHeader(status)
+			}
+		}
+		pointing := templates()
+		pointing.NotLeader, pointing.NoEffect, pointing.Headers = "421", c.noEffect, map[string]string{"X-ID": c.header}
+		var client servers.Client
+		client, addrs = cluster(t, pointing,
+			node("a", http.StatusMisdirectedRequest), node("b", http.StatusServiceUnavailable), node("c", c.leaderStatus))
+		require.Equal(t, c.want, outcome(client.Put(t.Context(), "k", "v")), name)
+		require.Equal(t, c.wantPath, path, name)
+		require.Len(t, slices.Compact(ids), 1, name)
+	}
+}
+
+func TestRedirectToANodeKeepsThePath(t *testing.T) {
+	t.Parallel()
+	var uri string
+	leader := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { uri = r.RequestURI }))
+	defer leader.Close()
+	follower := httptest.NewTLSServer(http.RedirectHandler(leader.URL, http.StatusTemporaryRedirect))
+	defer follower.Close()
+	secure := templates()
+	secure.TLS = true
+	c, err := NewClient(follower.Listener.Addr().String(), secure)
+	require.NoError(t, err)
+	defer c.Close()
+	_, err = c.CompareAndSwap(t.Context(), "k", workloads.Some("a"), "b")
+	require.NoError(t, err)
+	require.Equal(t, "/k?old=a", uri)
 }

@@ -56,11 +56,11 @@ type Templates struct {
 	//
 	// Example: {path: /keys/$KEY/increment}
 	Increment Request `yaml:"increment"`
-	// Headers holds headers that are sent with every request. Their values may use `$KEY`, `$VALUE`
-	// and `$OLD`. A variable is empty in a request that lacks it, and a header that then has no text is
+	// Headers holds headers that are sent with every request. Their values may use the variables of
+	// any request. A variable is empty in a request that lacks it, and a header that then has no text is
 	// omitted.
 	//
-	// Example: {Content-Type: application/json}
+	// Example: {X-Client-ID: $CLIENT, X-Seq: $SEQ}
 	Headers map[string]string `yaml:"headers"`
 	// Absent is the pattern of a response to `get` or `delete` for a key that does not exist.
 	//
@@ -78,10 +78,25 @@ type Templates struct {
 	//
 	// Example: 503 not the leader
 	NoEffect string `yaml:"no_effect"`
+	// NotLeader is the pattern of a response after which the client tries the other nodes, first the
+	// one whose address is in the headers or the body. It repeats a write only if the response also
+	// matches `no_effect`, or if the write has `$SEQ` or `$REQUEST`, by which the server must then
+	// recognize it. Redirects need no pattern.
+	//
+	// Example: 421
+	NotLeader string `yaml:"not_leader"`
+	// TLS selects HTTPS. The client accepts any certificate.
+	//
+	// Example: true
+	TLS bool `yaml:"tls"`
 }
 
+// idVariables identify a request. Any template may use them.
+var idVariables = []string{"CLIENT", "SEQ", "REQUEST"}
+
 // Request describes the request of one operation. Path and Body may contain $KEY, and $VALUE and
-// $OLD if the operation has them. $$ is a dollar sign.
+// $OLD if the operation has them. $CLIENT is a positive number that is unique to the client, $SEQ
+// numbers its requests from 1, and $REQUEST is a text that is unique to the request. $$ is a dollar sign.
 type Request struct {
 	// Method is the HTTP method.
 	//
@@ -117,6 +132,10 @@ type operation struct {
 	negative *regexp.Regexp
 	// noEffect matches the response to a request that was not executed.
 	noEffect *regexp.Regexp
+	// notLeader matches the response after which other nodes are tried.
+	notLeader *regexp.Regexp
+	// isIdentified is set if the server can recognize a repetition of the request.
+	isIdentified bool
 }
 
 // never is a pattern that matches no response: it requires an empty text, and the text of a response
@@ -163,6 +182,7 @@ func (t Templates) compile(
 		variables: variables,
 		negative:  pattern(negative),
 		noEffect:  pattern(cmp.Or(t.NoEffect, never)),
+		notLeader: pattern(cmp.Or(t.NotLeader, never)),
 	}
 	if r.OK != "" {
 		op.ok = pattern(r.OK)
@@ -174,20 +194,23 @@ func (t Templates) compile(
 	_, invalid := http.NewRequest(r.Method, r.Path, nil)
 	check(invalid == nil, "%v", invalid)
 
-	inPath, pathErr := spec.RequestVariables(r.Path, variables...)
-	inBody, bodyErr := spec.RequestVariables(r.Body, variables...)
+	inPath, pathErr := spec.RequestVariables(r.Path, slices.Concat(variables, idVariables)...)
+	inBody, bodyErr := spec.RequestVariables(r.Body, slices.Concat(variables, idVariables)...)
 	check(pathErr == nil, "%v (in path)", pathErr)
 	check(bodyErr == nil, "%v (in body)", bodyErr)
 	inHeaders, _ := t.headerVariables() // NewClient reports the error
+	used := slices.Concat(inPath, inBody, inHeaders)
 	for _, v := range variables {
-		check(slices.Contains(slices.Concat(inPath, inBody, inHeaders), v), "neither path nor body uses $%s", v)
+		check(slices.Contains(used, v), "neither path nor body uses $%s", v)
 	}
+	check(slices.Contains(used, "CLIENT") || !slices.Contains(used, "SEQ"), "$SEQ needs $CLIENT; or use $REQUEST")
+	op.isIdentified = slices.Contains(used, "SEQ") || slices.Contains(used, "REQUEST")
 	return op, err
 }
 
 // headerVariables returns the variables in the headers, or an error for one that no request has.
 func (t Templates) headerVariables() (all []string, err error) {
-	valid := []string{"KEY", "VALUE"}
+	valid := append([]string{"KEY", "VALUE"}, idVariables...)
 	if t.Swap != (Request{}) {
 		valid = append(valid, "OLD")
 	}
