@@ -39,8 +39,30 @@ var initCommand = subcommand{
 	short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
 	flags: func(fs *flag.FlagSet) action {
 		language := fs.String("client", "", "also write a client program to fill in, in this `language`: python or go")
-		return func(ctx context.Context, _ []string) error { return writeTemplates(ctx, *language) }
+		ci := fs.Bool("ci", false, "instead, write a Go test that executes this command, and a CI job that runs it")
+		return func(ctx context.Context, _ []string) error {
+			if *ci {
+				return writeCI(*language)
+			}
+			return writeTemplates(ctx, *language)
+		}
 	},
+}
+
+// writeCI writes the Go test and the CI job for the ordeal.yaml in the current directory.
+func writeCI(language string) error {
+	if _, err := os.Stat(adapters.FileName); err != nil || language != "" {
+		return fmt.Errorf("-ci needs an %s: first run ordeal init without it", adapters.FileName)
+	}
+	files, err := scaffold.CIFiles()
+	if err != nil {
+		return asFailure(err)
+	}
+	names, err := writeNewFiles(files)
+	if err == nil {
+		fmt.Printf("wrote %s: now run `go test ./faulttest -timeout=1h`\n", names)
+	}
+	return err
 }
 
 // writeTemplates writes ordeal.yaml, and a client program unless language is "". It never changes

@@ -27,3 +27,7 @@ exit 3
 	Run(t, "ordeal.yaml", 2)
 	require.FileExists(t, "out/TestWeakSeedIsSkipped/seed-1/register-1/summary.json")
 }
+
+func TestPatternAddsItsSeed(t *testing.T) {
+	require.Equal(t, []string{"100", "101", "7"}, seedsOf(100, 2, "TestFaults/seed=7$|seed=100$"))
+}
