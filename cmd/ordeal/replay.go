@@ -65,6 +65,7 @@ var replayUsage = map[string]string{
 	"shrink": "maximum CPU `time` to search for a smaller run with the same failure, which is written to " +
 		"DIR/shrunk, and again to create its regression case",
 	"repeat": "maximum `number` of attempts to reproduce a failure in real time or on a changed build",
+	"for":    "maximum `duration` of checking a fix; the same command then continues",
 	"v":      "print the logs of the nodes",
 	"json":   "print only the two summaries, as one JSON object",
 	"nodes":  "`number` of nodes that store data",
@@ -108,7 +109,7 @@ func replayFlags() cli.FlagList {
 			fs.String(name, "", usage)
 		}
 	}
-	short := []string{"shrink", "print", "at", "v", "json", "bug", "repeat", "bin", "upgrade-to"}
+	short := []string{"shrink", "print", "at", "v", "json", "bug", "repeat", "for", "bin", "upgrade-to"}
 	return cli.FlagList{FlagSet: fs, Groups: []cli.FlagGroup{common, storeOnly, fileOnly}, Short: short}
 }
 

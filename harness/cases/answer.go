@@ -179,6 +179,8 @@ type verification struct {
 	Question
 	// Case is a copy of Question.Case, or of the result of Question.Improve.
 	*Case
+	// passed holds the runs that have passed, also before the answer was resumed.
+	passed passedRuns
 	// written is the latest run that was performed in the directory Out.
 	written *runs.Summary
 	// whyUnmeasured is the reason why the case has no rate, if Question.Improve has given one.
@@ -408,6 +410,10 @@ func (v *verification) answer() Answer {
 	case v.failed != nil && v.failed == v.failedLate:
 		a.Outcome = StillFails
 		a.Reason, a.needsLongerDelay = v.margin, true
+	case v.failed != nil && v.describeDifference() != "":
+		a.Outcome = CannotTell
+		a.Reason = fmt.Sprintf("%s had the same symptom, but %s; this may be another bug, or a part of the same",
+			v.failedName, v.describeDifference())
 	case v.failed != nil:
 		a.Outcome = StillFails
 		a.Reason = v.failedName + " had the same failure"
@@ -434,6 +440,20 @@ func (v *verification) answer() Answer {
 		}
 	}
 	return a
+}
+
+// describeDifference returns a clause about the way in which the failed run differs from those of the unfixed
+// build, or "" if it does not.
+func (v *verification) describeDifference() string {
+	now := Rate{Failures: 1, Attempts: v.passes + 1}
+	switch {
+	case v.isExact:
+	case v.failed.HasOtherTrigger(&runs.Summary{Precursors: v.Precursors}):
+		return fmt.Sprintf("after %s instead of %s", v.failed.Precursors[0], v.Precursors[0])
+	case strings.HasPrefix(v.failedName, "attempt ") && v.Rate.Exceeds(now, ErrorMax):
+		return fmt.Sprintf("the rate has fallen from %v to %v", v.Rate, now)
+	}
+	return ""
 }
 
 // hasRetiredCheck reports whether the check that has found the failure no longer exists.

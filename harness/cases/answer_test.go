@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	_ "ordeal/internal/testutil" // tunes the heap
@@ -59,7 +60,7 @@ func TestAnswers(t *testing.T) {
 		want     string
 	}{
 		{nil, "fixed: 20 attempts passed; the unfixed build failed 12 of 12 attempts"},
-		{attemptsOf(1, checker.FAIL, "lost write"), "still fails: attempt 21 had the same failure"},
+		{attemptsOf(1, checker.FAIL, "lost write"), "cannot tell: attempt 21 had the same symptom, but the rate has fallen"},
 		{attemptsOf(1, checker.FAIL, "panic"), "cannot tell: the failure did not recur, but a run had another: panic"},
 		{knownAttempts(1, "new rule", "lost write"), "cannot tell: the failure did not recur"},
 		{knownAttempts(1, "old loss", "lost write"), "fixed: 20 attempts passed (not counted: 1 failed with old loss)"},
@@ -288,13 +289,68 @@ func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {
 	tester.Runner.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict { return checker.FAIL }}
 	a, err := tester.Ask(t.Context(), Question{Case: lossCase()})
 	require.NoError(t, err)
-	require.Equal(t, StillFails, a.Outcome)
+	require.Equal(t, checker.FAIL, a.Run.Verdict)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	tester.Runner.Executor = waitingBuild{new(atomic.Int64), func() checker.Verdict {
 		cancel()
 		return checker.OK
 	}}
-	_, err = tester.Ask(ctx, Question{Case: lossCase()})
-	require.ErrorIs(t, err, context.Canceled)
+	a, err = tester.Ask(ctx, Question{Case: lossCase()})
+	require.NoError(t, err)
+	require.Regexp(t, `^cannot tell: it was interrupted after [67] attempts passed, of 20 that are needed`, a.String())
+}
+
+// countingBuild is an Executor whose runs pass. It calls onRun with the number of each.
+type countingBuild struct {
+	runs  int
+	onRun func(n int)
+}
+
+// Run implements runs.Executor.
+func (b *countingBuild) Run(context.Context, runs.Config) (*runs.Summary, error) {
+	b.runs++
+	b.onRun(b.runs)
+	return &runs.Summary{Verdict: checker.OK}, nil
+}
+
+func TestStoppedAnswerResumes(t *testing.T) {
+	t.Parallel()
+	question := Question{Case: lossCase(), Progress: filepath.Join(t.TempDir(), "answers", "loss.json")}
+	ask := func(stopAt int) (Answer, int) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		build := &countingBuild{onRun: func(n int) {
+			if n == stopAt {
+				cancel()
+			}
+		}}
+		tester := testerOf(nil)
+		tester.Runner.Executor, tester.Runner.Workers = build, 1
+		a, err := tester.Ask(ctx, question)
+		require.NoError(t, err)
+		return a, build.runs
+	}
+	whole, all := ask(0)
+	require.Equal(t, Fixed, whole.Outcome)
+
+	stopped, _ := ask(10)
+	require.Contains(t, stopped.String(), "the same command continues")
+	resumed, rest := ask(0)
+	require.Equal(t, whole.String(), resumed.String())
+	require.Equal(t, all-stopped.Attempts, rest)
+	require.NoFileExists(t, question.Progress)
+}
+
+func TestSymptomIsTheSameOnlyWithItsRateAndTrigger(t *testing.T) {
+	t.Parallel()
+	after := func(p report.Precursor) string {
+		failed := attemptsOf(1, checker.FAIL, "lost write")
+		failed[0].Precursors = []report.Precursor{p}
+		v := newTestVerification(attemptsOf(1, checker.OK, ""), failed)
+		v.Precursors = []report.Precursor{report.AfterMerge}
+		return v.answer().String()
+	}
+	require.Equal(t, "still fails: attempt 2 had the same failure", after(report.AfterMerge))
+	require.Contains(t, after(report.AfterSplit), "cannot tell: attempt 2 had the same symptom, but after a split instead of a merge")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 )
@@ -44,17 +45,38 @@ type Question struct {
 	PrecedesSearch bool
 	// AttemptsMax, if not 0, replaces the usual bounds on the number and the cost of the attempts.
 	AttemptsMax int
+	// Precursors holds those of the run from which the case was made, if they are known.
+	Precursors []report.Precursor
+	// Progress, if not "", is a file for the runs of a stopped answer. It must be particular to the build.
+	Progress string
 	// Out is the directory for Answer.Run, or "".
 	Out string
 }
 
 // Ask performs runs until they give an answer: the recorded ones, attempts of the timeline, those with
-// longer delays, the setup check, variations of the timeline and a fresh search. The error is that of a
-// run, or of ctx.
+// longer delays, the setup check, variations of the timeline and a fresh search. If ctx ends first, the answer
+// has the evidence so far. The error is that of a run.
 func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	v := newVerification(t, question)
-	if err := v.repeatRecorded(ctx); err != nil {
+	v.passed = readPassedRuns(v.Progress)
+	err := v.performPhases(ctx)
+	switch why := context.Cause(ctx); {
+	case errors.Is(why, context.Canceled):
+		return v.stoppedAnswer(errors.New("it was interrupted"))
+	case why != nil:
+		return v.stoppedAnswer(why)
+	case err != nil:
 		return Answer{}, err
+	}
+	a := v.answer()
+	err = errors.Join(v.saveAttempt(ctx, &a), passedRuns(nil).save(v.Progress))
+	return a, err
+}
+
+// performPhases performs the runs of Ask.
+func (v *verification) performPhases(ctx context.Context) error {
+	if err := v.repeatRecorded(ctx); err != nil {
+		return err
 	}
 	if v.failed == nil {
 		v.improveCase()
@@ -68,21 +90,23 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	}
 	for _, phase := range phases {
 		if err := cmp.Or(phase(ctx), ctx.Err()); err != nil {
-			return Answer{}, err
+			return err
 		}
 		v.clearSuspects()
 		if v.isDecided() {
 			break
 		}
 	}
-	a := v.answer()
-	err := v.saveAttempt(ctx, &a)
-	return a, err
+	return nil
 }
 
 // run performs a run. It writes its files in case it fails, unless they would replace those of a run
 // with the failure.
-func (v *verification) run(ctx context.Context, c runs.Config) (_ *runs.Summary, err error) {
+func (v *verification) run(ctx context.Context, c runs.Config) (s *runs.Summary, err error) {
+	if earlier := v.passed[keyOf(c)]; earlier != nil {
+		return earlier, nil
+	}
+	defer func() { v.passed.add(c, s) }()
 	if v.failed != nil {
 		return v.Runner.Run(ctx, c)
 	}
@@ -120,19 +144,23 @@ func (v *verification) perform(ctx context.Context, sr series) error {
 	n := 0
 	continues := func() bool { return v.failed == nil && !sr.isOver() && ctx.Err() == nil }
 	// A run in real time cannot be repeated, so each writes its files.
-	for ; continues() && (n < sr.serial || v.Wall); n++ {
+	for ; continues() && (n < sr.serial || v.Wall || v.passed[keyOf(sr.config(n))] != nil); n++ {
 		s, err := v.run(ctx, sr.config(n))
 		if err != nil {
 			return err
 		}
 		sr.take(s)
 	}
+	var configs []runs.Config
 	rest := func(yield func(runs.Config) bool) {
-		for continues() && yield(sr.config(n)) {
-			n++
+		for ; continues(); n++ {
+			if configs = append(configs, sr.config(n)); !yield(configs[len(configs)-1]) {
+				return
+			}
 		}
 	}
-	return v.Runner.Each(ctx, rest, func(_ int, s *runs.Summary) bool {
+	return v.Runner.Each(ctx, rest, func(i int, s *runs.Summary) bool {
+		v.passed.add(configs[i], s)
 		sr.take(s)
 		return v.failed == nil // runs that have begun must end: a failure may take longer than a pass
 	})

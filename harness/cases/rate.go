@@ -51,3 +51,27 @@ func (r Rate) PassesNeeded() int {
 	}
 	return max(passesMin, margin*passes)
 }
+
+// Exceeds reports whether a failure is evidently more frequent in r than in other: its odds are more than
+// twice as high, and Fisher's exact test, one-sided, rules out chance with that probability of an error.
+func (r Rate) Exceeds(other Rate, errorMax float64) bool {
+	if r.Failures*(other.Attempts-other.Failures) <= 2*other.Failures*(r.Attempts-r.Failures) {
+		return false
+	}
+	failures := r.Failures + other.Failures
+	all := logChoose(r.Attempts+other.Attempts, failures)
+	probability := 0.0
+	for n := r.Failures; n <= min(failures, r.Attempts); n++ {
+		probability += math.Exp(logChoose(r.Attempts, n) + logChoose(other.Attempts, failures-n) - all)
+	}
+	return probability < errorMax
+}
+
+// logChoose returns the natural logarithm of the number of ways to choose k of n things.
+func logChoose(n, k int) float64 {
+	logFactorial := func(n int) float64 {
+		result, _ := math.Lgamma(float64(n + 1))
+		return result
+	}
+	return logFactorial(n) - logFactorial(k) - logFactorial(n-k)
+}

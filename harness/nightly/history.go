@@ -3,6 +3,7 @@ package nightly
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,10 +27,9 @@ import (
 const (
 	// verifiedMax bounds the number of examples that are checked when a nightly run starts.
 	verifiedMax = 50
-	// No further example is checked after the time of -for divided by verifyTimeDivisor, or after
-	// verifyTimeMin if that is longer. The time does not count toward -for.
-	verifyTimeDivisor = 4
-	verifyTimeMin     = 10 * time.Minute
+	// Checking the examples, and making cases, may each take the time of -for divided by extraTimeDivisor. That
+	// time does not count toward -for.
+	extraTimeDivisor = 3
 	// gapsUntilGone is a factor: a finding that is not a bug counts as fixed after that many times the
 	// number of runs that it took to find.
 	gapsUntilGone = 3
@@ -53,7 +53,7 @@ func (s *shard) addOccurrence(sum *runs.Summary, f *search.Finding) {
 		h.Last = runs - 1 - n.Runs
 	}
 	if f.Runs == 1 || f.IsFixed() {
-		s.reopen(f, sum.Revision)
+		s.reopen(f, sum)
 	}
 	h.Regressed = h.Regressed || (isFromCase(sum) && sum.Verdict == checker.FAIL)
 	h.Unsure = ""
@@ -65,11 +65,11 @@ func (s *shard) addOccurrence(sum *runs.Summary, f *search.Finding) {
 }
 
 // reopen records that a finding has appeared, for the first time or after a fix.
-func (s *shard) reopen(f *search.Finding, revision string) {
+func (s *shard) reopen(f *search.Finding, sum *runs.Summary) {
 	h := &f.History
 	h.Found = time.Now()
 	h.NightlyRun = s.Latest().Number
-	h.Revision = revision
+	h.Revision = sum.TestedVersion()
 	h.Regressed = h.Regressed || (f.IsFixed() && !h.Unproven && f.Verdict == checker.FAIL)
 	h.Fixed = ""
 }
@@ -110,12 +110,10 @@ func (s *shard) verifyExamples(ctx context.Context) {
 	}
 	began := time.Now()
 	defer func() { s.resumed = s.resumed.Add(time.Since(began)) }()
+	limited, cancel := s.withExtraTime(ctx)
+	defer cancel()
 	for _, f := range s.bugs() {
-		if time.Since(began) > max(verifyTimeMin, s.c.For/verifyTimeDivisor) {
-			s.applyAnswer(f, cases.Answer{Outcome: cases.CannotTell, Reason: "there was no time to check"})
-			continue
-		}
-		a, err := s.c.Verify(ctx, s.path(f.Example.Dir))
+		a, err := s.c.Verify(limited, s.path(f.Example.Dir))
 		if ctx.Err() != nil {
 			return
 		}
@@ -125,6 +123,11 @@ func (s *shard) verifyExamples(ctx context.Context) {
 		}
 		s.applyAnswer(f, a)
 	}
+}
+
+// withExtraTime returns a context for work before or after the search.
+func (s *shard) withExtraTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, s.c.For/extraTimeDivisor, errors.New("its share of -for has run out"))
 }
 
 // applyAnswer updates the history of a bug with the answer for its example.
@@ -137,7 +140,7 @@ func (s *shard) applyAnswer(f *search.Finding, a cases.Answer) {
 		h.Unproven = true
 	case a.Outcome == cases.StillFails:
 		if f.IsFixed() {
-			s.reopen(f, a.Run.Revision)
+			s.reopen(f, a.Run)
 		}
 		h.Confirmed = s.Latest().Number
 	case f.IsFixed():
@@ -157,6 +160,8 @@ func (s *shard) applyAnswer(f *search.Finding, a cases.Answer) {
 // makeCases makes the cases that the examples of the open bugs lack. The next nightly run may have another
 // build, on a machine that has not kept this one.
 func (s *shard) makeCases(ctx context.Context) {
+	ctx, cancel := s.withExtraTime(ctx)
+	defer cancel()
 	for _, f := range s.bugs() {
 		if f.IsFixed() || ctx.Err() != nil {
 			continue

@@ -111,7 +111,8 @@ func describeNightlyRun(n results.NightlyRun) string {
 
 // print prints a report in the form of any other search. It changes the directories of the examples.
 func (c *Command) print(r *results.Report, verdict checker.Verdict, notes ...string) {
-	r.SetReplayCommands(c.replayCommand)
+	page := c.page()
+	r.SetReplayCommands(func(dir string) string { return c.replayCommand(page.Smallest(dir)) })
 	for _, f := range r.Findings {
 		f.Example.Dir = filepath.Join(c.Root, f.Example.Dir)
 	}

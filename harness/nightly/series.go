@@ -139,7 +139,7 @@ func (s *shard) countRun(sum *runs.Summary) {
 	n := s.Latest()
 	n.Runs++
 	n.States = len(s.Seen)
-	n.Revision = sum.Revision
+	n.Revision = sum.TestedVersion()
 }
 
 // chooseExample makes a run the example of its finding if it is the first since a fix, or the fastest.

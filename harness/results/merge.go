@@ -159,6 +159,7 @@ func (r *Report) add(s *Shard, shift int) {
 		// states, of which the largest is a lower bound for the union.
 		sum := &r.NightlyRuns[i]
 		sum.Runs += n.Runs
+		sum.Revision = cmp.Or(sum.Revision, n.Revision)
 		sum.States = max(sum.States, n.States)
 		sum.Elapsed = max(sum.Elapsed, n.Elapsed)
 		if n.FirstFailure != 0 && (sum.FirstFailure == 0 || n.FirstFailure < sum.FirstFailure) {
@@ -239,6 +240,34 @@ func (r *Report) SetReplayCommands(replay func(dir string) string) {
 	for _, f := range r.Findings {
 		f.Example.Replay = replay(f.Example.Dir)
 	}
+}
+
+// LastWithout returns the latest nightly run that had runs, and has preceded a finding. It returns nil if there is
+// none.
+func (r *Report) LastWithout(f *search.Finding) *NightlyRun {
+	for _, n := range slices.Backward(r.NightlyRuns) {
+		if n.Number < f.History.NightlyRun && n.Runs > 0 && f.History.ByNightlyRun[n.Number] == 0 {
+			return &n
+		}
+	}
+	return nil
+}
+
+// RunsOnLatest returns the number of runs that have tested the version of the latest nightly run.
+func (r *Report) RunsOnLatest() int {
+	same := xslices.Filter(r.NightlyRuns, func(n NightlyRun) bool { return n.Revision == r.Latest().Revision })
+	return xslices.Sum(same, func(n NightlyRun) int { return n.Runs })
+}
+
+// Confidence states how rare a bug may be that the runs of RunsOnLatest have missed. It applies the rule of three:
+// a bug that fails 3 in n runs survives n runs with a probability of 5%.
+func (r *Report) Confidence() string {
+	const expected = 3
+	n := r.RunsOnLatest()
+	if n <= 2*expected {
+		return "So few runs can miss even a bug that fails most of them."
+	}
+	return fmt.Sprintf("They may have missed a bug that fails fewer than 1 in %d runs.", n/expected)
 }
 
 // JUnit returns the report as test cases: one for each shard, and one for each finding that is not

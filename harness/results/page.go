@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -110,6 +111,15 @@ func (p *Page) Link(dir string) string {
 		link.Path = "/run/" + link.Path
 	}
 	return link.String()
+}
+
+// Smallest returns the directory of the shrunk form of a run, or dir if it has none with a report.
+func (p *Page) Smallest(dir string) string {
+	shrunk := path.Join(dir, runs.ShrunkDir)
+	if _, err := fs.Stat(p.fsys, path.Join(shrunk, runs.ReportFile)); err != nil {
+		return dir
+	}
+	return shrunk
 }
 
 // Trend is a bar chart with one value per nightly run.

@@ -122,7 +122,7 @@ type NightlyRun struct {
 	Begun time.Time `json:"begun"`
 	// Elapsed is its duration, without interruptions.
 	Elapsed time.Duration `json:"elapsed_ns"`
-	// Revision is the version of the code that performed its last run.
+	// Revision is the version of the system that its last run has tested.
 	Revision string `json:"revision,omitempty"`
 	// Runs is the number of finished runs.
 	Runs int `json:"runs"`

@@ -232,6 +232,9 @@ func (s *Summary) HasOtherTrigger(other *Summary) bool {
 	return lacksTrigger(s, other) && lacksTrigger(other, s)
 }
 
+// TestedVersion returns the version of the system under test. The built-in store has that of Ordeal.
+func (s *Summary) TestedVersion() string { return cmp.Or(s.System.Version, s.Revision) }
+
 // Cost returns the part of a budget that a run has used. That is its processor time. A run in
 // real time mostly waits for its servers, so its cost is its duration.
 func (s *Summary) Cost() time.Duration {

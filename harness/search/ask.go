@@ -3,9 +3,12 @@ package search
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -26,7 +29,7 @@ const (
 // tester returns the tester of cases on the build under test.
 func (vf verifier) tester() cases.Tester {
 	t := cases.Tester{Runner: vf.Runner(), Status: vf.Console.Status}
-	if vf.ReplayPath != "" {
+	if vf.ReplayPath != "" || vf.isBase {
 		t.Announce = func(text string) { vf.Console.Line("%s", paragraph(text)) }
 	}
 	return t
@@ -48,6 +51,7 @@ func (vf verifier) answer(ctx context.Context, question cases.Question) (a cases
 	}
 	question.Changes = vf.changesSince(c)
 	question.SetupCheck = vf.SetupCheck
+	question.Progress = vf.progressFile(c)
 	question.Budget = answerBudget
 	if vf.SimulatesProcesses {
 		question.Budget = serverAnswerBudget
@@ -74,6 +78,18 @@ func (vf verifier) answer(ctx context.Context, question cases.Question) (a cases
 		err = vf.renameAfterFailure(a.Run)
 	}
 	return a, err
+}
+
+// progressFile returns cases.Question.Progress for a case, or "" if the build is unknown.
+func (vf verifier) progressFile(c *cases.Case) string {
+	build := vf.identifyBuild()
+	cache, err := os.UserCacheDir()
+	if err != nil || !build.SameAs(build) {
+		return ""
+	}
+	// A base that has moved meanwhile can only make a failure count as new.
+	identity, _ := json.Marshal([]any{build, vf.isBase, vf.BaseRevision, c.Run()}) // as in a summary
+	return filepath.Join(cache, "ordeal", "answers", fmt.Sprintf("%.16x.json", sha256.Sum256(identity)))
 }
 
 // nameSeparators matches what the name of a directory omits of the name of a failure.

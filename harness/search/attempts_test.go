@@ -211,6 +211,6 @@ func TestRateExceeds(t *testing.T) {
 		{rate(0, 50), rate(50, 50), false},
 		{rate(50, 50), rate(0, 0), false},
 	} {
-		require.Equal(t, c.want, exceeds(c.rate, c.other), "%v and %v", c.rate, c.other)
+		require.Equal(t, c.want, c.rate.Exceeds(c.other, excessErrorMax), "%v and %v", c.rate, c.other)
 	}
 }

@@ -3,7 +3,6 @@ package search
 import (
 	"cmp"
 	"context"
-	"math"
 	"path/filepath"
 	"slices"
 	"time"
@@ -33,6 +32,8 @@ func (s *search) compareWithBase(ctx context.Context, sum *runs.Summary) {
 	if s.Base == nil || !sum.HasNewFailure() {
 		return
 	}
+	ctx, cancel := s.untilDeadline(ctx)
+	defer cancel()
 	twin, err := s.onBase().verifier().runSeedOf(ctx, sum, "" /* out */)
 	if err != nil {
 		s.Console.Line("%s: it counts as new, because of an error on %s: %v", sum.Title(), s.BaseRevision, err)
@@ -75,7 +76,7 @@ type baseQuestion struct {
 func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain bool) bool {
 	record := q.count(f)
 	rate := cases.Rate{Failures: record.occurrences, Attempts: q.compared}
-	if exceeds(rate, record.onSameSeeds) {
+	if rate.Exceeds(record.onSameSeeds, excessErrorMax) {
 		q.Console.Line("%s: it counts as new, because %d of %d runs had it, but only %d of their seeds do on %s",
 			f.Name, rate.Failures, rate.Attempts, record.onSameSeeds.Failures, q.BaseRevision)
 		return false
@@ -97,33 +98,9 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain boo
 	return false
 }
 
-// excessErrorMax bounds the probability with which exceeds reports a difference between equal rates. It is
+// excessErrorMax bounds the probability with which a search reports a difference between equal rates. It is
 // low, because a search asks again after each failure.
 const excessErrorMax = 0.001
-
-// exceeds reports whether a failure is evidently more frequent in r than in other: its odds are more than
-// twice as high, and Fisher's exact test, one-sided, rules out chance.
-func exceeds(r, other cases.Rate) bool {
-	if r.Failures*(other.Attempts-other.Failures) <= 2*other.Failures*(r.Attempts-r.Failures) {
-		return false
-	}
-	failures := r.Failures + other.Failures
-	all := logChoose(r.Attempts+other.Attempts, failures)
-	probability := 0.0
-	for n := r.Failures; n <= min(failures, r.Attempts); n++ {
-		probability += math.Exp(logChoose(r.Attempts, n) + logChoose(other.Attempts, failures-n) - all)
-	}
-	return probability < excessErrorMax
-}
-
-// logChoose returns the natural logarithm of the number of ways to choose k of n things.
-func logChoose(n, k int) float64 {
-	logFactorial := func(n int) float64 {
-		result, _ := math.Lgamma(float64(n + 1))
-		return result
-	}
-	return logFactorial(n) - logFactorial(k) - logFactorial(n-k)
-}
 
 // count adds a failure of the run to its record, which it returns.
 func (q *baseQuestion) count(f known.Failure) *baseRecord {
@@ -157,7 +134,7 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 		return stillFails(s, "an earlier attempt had this failure too"), nil
 	}
 
-	budget := cmp.Or(q.ShrinkBudget, DefaultShrink)
+	budget := q.affordable(cmp.Or(q.ShrinkBudget, DefaultShrink), 3 /* parts */)
 	var c *cases.Case
 	var err error
 	if isMain {
@@ -197,17 +174,19 @@ func (q *baseQuestion) caseOfMain(ctx context.Context, budget time.Duration) (*c
 	if path := filepath.Join(q.sum.RunDir, runs.CaseFile); q.sum.RunDir != "" && runs.Exists(path) {
 		return cases.Read(path)
 	}
+	q.Console.Line("making a case for the comparison takes %v of processor time or more", budget)
 	small, err := q.Shrink(ctx, q.sum, budget)
 	if err != nil {
 		return nil, err
 	}
 	// A case that seldom fails would blame the change for an old bug, so it gets a generous budget.
-	return q.verifier().makeAndSaveCase(ctx, q.sum, small, max(budget, lateCaseBudget))
+	return q.verifier().makeAndSaveCase(ctx, q.sum, small, q.affordable(max(budget, lateCaseBudget), 2 /* parts */))
 }
 
 // onBase returns a searcher that performs its runs on the base.
 func (s *search) onBase() *Searcher {
 	base := s.withExecutor(s.Base, s.Subject)
+	base.isBase = true
 	base.Options = s.verifier().caseOptions(s.Options)
 	return base
 }

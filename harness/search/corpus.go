@@ -107,8 +107,10 @@ func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
 func (s *search) runCase(ctx context.Context, c *cases.Case, path string) (ends bool, err error) {
 	dir := s.verifier().caseDir(path)
 	question := cases.Question{Case: c, Out: dir, PrecedesSearch: s.Seeds > 0, KeepsDelays: s.Seeds > 0}
-	a, err := s.verifier().answer(ctx, question)
-	if err != nil {
+	limited, cancel := s.untilDeadline(ctx)
+	defer cancel()
+	a, err := s.verifier().answer(limited, question)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return false, fmt.Errorf("case %s: %w", path, err)
 	}
 	if a.Outcome == cases.Fixed {

@@ -95,7 +95,7 @@ type History struct {
 	Found time.Time `json:"found"`
 	// NightlyRun is the number of the nightly run at the time of Found.
 	NightlyRun int `json:"nightly_run"`
-	// Revision is the version of the code at the time of Found.
+	// Revision is the version of the system at the time of Found.
 	Revision string `json:"revision,omitempty"`
 	// Confirmed is the latest nightly run in which the finding occurred or its example still failed.
 	Confirmed int `json:"confirmed"`

@@ -195,8 +195,8 @@ func (vf verifier) makeCaseLate(
 			vf.Console.Line("changed since the failure: %s", strings.Join(changed, ", "))
 		}
 	}
-	vf.Console.Line("making a case of %s on the build that failed; this is done once, and may take minutes",
-		recorded.Title())
+	vf.Console.Line("making a case of %s on the build that failed; this is done once, in up to %v of processor time",
+		recorded.Title(), budget+min(budget, lateShrinkBudget))
 
 	// repeat returns a recorded run with what its summary omits, and shows that the old build still works.
 	repeat := func(s *runs.Summary) (*runs.Summary, error) {

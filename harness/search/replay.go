@@ -184,6 +184,11 @@ func (rp *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
 
 // answerReplay tells whether the build under test still has the recorded failure.
 func (rp *Replayer) answerReplay(ctx context.Context) (cases.Answer, error) {
+	if rp.For > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, rp.For, errTimeIsUp)
+		defer cancel()
+	}
 	if rp.recordedCase != nil {
 		return rp.verifier().ask(ctx, rp.recordedCase, rp.verifier().caseDir(rp.ReplayPath))
 	}

@@ -89,6 +89,12 @@ func (rp *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.V
 		return verdict, nil
 	}
 	rp.explain(ctx, a.Run)
+	if a.Run.HasNewFailure() && a.Run.RunDir != "" {
+		a.Run.Config.Out = a.Run.RunDir
+		if err := rp.checkReplay(ctx, a.Run); err != nil { // it adds the messages
+			return "", err
+		}
+	}
 	if err := rp.printLogs(a.Run); err != nil {
 		return "", err
 	}

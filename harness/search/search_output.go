@@ -100,9 +100,12 @@ func (s *search) printOutcome(
 	}
 	s.printer().printTally(&s.results.Tally, elapsed, notes)
 	explained := s.suite().PrintFindings(s.results)
+	limited, cancel := s.untilDeadline(ctx)
+	defer cancel()
+	s.ShrinkBudget = s.affordable(s.ShrinkBudget, max(1, 2*len(explained))) // each also gets a case
 	for i, f := range slices.Backward(explained) {
 		if mayShrink {
-			*f = s.shrinkExample(ctx, *f, s.examples[f.Example.Replay])
+			*f = s.shrinkExample(limited, *f, s.examples[f.Example.Replay])
 		}
 		if i == 0 {
 			s.printer().printVerdict(verdict)

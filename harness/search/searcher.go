@@ -124,6 +124,8 @@ type Searcher struct {
 	corpus map[string]*cases.Case
 	// files is nil unless New has made the searcher.
 	files *fileHashes
+	// isBase is set if the Executor is the Base of another searcher, whose Build this one still has.
+	isBase bool
 	// ownsOut is set while ClaimOut holds the lock of Out.
 	ownsOut bool
 }

@@ -84,6 +84,7 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *runs.Sum
 		return cases.Answer{}, err
 	}
 	question := cases.Question{Case: c, Out: filepath.Join(dir, runs.ReplayDir)}
+	question.Precursors = failed[len(failed)-1].Precursors
 	question.Edited, question.EditsErr = vf.editedFunctions(failed[0].Build)
 	question.DelayBefore = func() (time.Duration, bool) { return vf.delayBefore(ctx, failed[0]) }
 	question.HadBefore = func(s *runs.Summary, f known.Failure) bool {
@@ -93,9 +94,17 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *runs.Sum
 		}
 		return had
 	}
-	if vf.isWorthImproving(c) {
+	deadline, isLimited := ctx.Deadline()
+	if vf.isWorthImproving(c) && (!isLimited || c.Rate.Failures == 0) {
 		question.Improve = func() (*cases.Case, error) {
-			better, err := vf.makeCaseLate(ctx, failed[0].RunDir, failed[0], lateCaseBudget)
+			budget := lateCaseBudget
+			if isLimited { // shrinking, the case and the answer share the time
+				budget = min(budget, (time.Until(deadline) / 3).Truncate(time.Second))
+			}
+			if c.Rate.Failures > 0 {
+				vf.Console.Line("the run's case failed only %v, so %d would have to pass", c.Rate, c.Rate.PassesNeeded())
+			}
+			better, err := vf.makeCaseLate(ctx, failed[0].RunDir, failed[0], budget)
 			if err != nil && c.Rate.Failures > 0 && ctx.Err() == nil {
 				vf.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", err)
 			}

@@ -309,8 +309,9 @@ func TestRunWithoutACase(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	old := failsWhen("old", func(runs.Config) bool { cancel(); return true }, "loss")
 	b := fixedBuild()
-	_, err := dir.searcher(b, old).Verify(ctx, dir.path)
-	require.ErrorIs(t, err, context.Canceled)
+	a, err := dir.searcher(b, old).Verify(ctx, dir.path)
+	require.NoError(t, err)
+	require.Contains(t, a.String(), "cannot tell: it was interrupted before the first attempt")
 	require.Len(t, b.runs, 1)
 }
 

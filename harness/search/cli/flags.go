@@ -96,7 +96,7 @@ func (cmd *Command) defineSearchFlags(fs *flag.FlagSet) {
 	fs.StringVar(&cmd.casesPath, "cases", search.CasesDir,
 		"`directory` or file of the cases that run first, as regression tests; an empty value skips them")
 	DefineFlag(fs, "for", time.Duration(0),
-		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&cmd.For, 0, searchMax))
+		"`duration` for which to start further runs, up to any given number", timeFlag(&cmd.For, 0, searchMax))
 	DefineFlag(fs, "shrink", search.DefaultShrink,
 		"maximum CPU `time` for shrinking a failed run, and again for creating its regression case, or elapsed "+
 			"time if it ran in real time (0 disables both)",

@@ -147,7 +147,7 @@ var commonFlags = []FlagGroup{
 var shortFlags = []string{"workload", "nemesis", "seed", "seeds", "duration", "until-fail", "for", "out", "v"}
 
 // replayFlags lists the common flags that apply to a replay.
-var replayFlags = []string{"shrink", "repeat", "v", "json"}
+var replayFlags = []string{"shrink", "repeat", "for", "v", "json"}
 
 // FlagList returns the flags that the command accepts: the common ones, those of the system and
 // those of the command. It must be called before the flags are parsed.
