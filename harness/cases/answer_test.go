@@ -342,6 +342,23 @@ func TestStoppedAnswerResumes(t *testing.T) {
 	require.NoFileExists(t, question.Progress)
 }
 
+func TestAnswerThatStopsWithoutACaseDoesNotPromiseToResume(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	question := Question{Case: lossCase(), Progress: filepath.Join(t.TempDir(), "loss.json")}
+	question.Case.Rate = Rate{}
+	question.Improve = func() (*Case, error) {
+		cancel()
+		return nil, ctx.Err()
+	}
+	tester := testerOf(nil)
+	tester.Runner.Executor = &countingBuild{onRun: func(int) {}}
+	a, err := tester.Ask(ctx, question)
+	require.NoError(t, err)
+	require.Equal(t, CannotTell, a.Outcome)
+	require.Contains(t, a.Reason, "before the run had a case; making one cannot resume")
+}
+
 func TestSymptomIsTheSameOnlyWithItsRateAndTrigger(t *testing.T) {
 	t.Parallel()
 	after := func(p report.Precursor) string {

@@ -65,6 +65,9 @@ func (v *verification) stoppedAnswer(why error) (Answer, error) {
 	a := v.answer()
 	a.Outcome, a.Run, a.Caveat = CannotTell, nil, ""
 	switch passes, _ := v.evidence(); {
+	case v.whyUnmeasured != nil && v.attempts == 0:
+		a.Reason = fmt.Sprintf("%v before the run had a case; making one cannot resume, so allow more time", why)
+		return a, nil
 	case v.attempts == 0:
 		a.Reason = fmt.Sprintf("%v before the first attempt", why)
 	case v.Rate.Failures == 0:
