@@ -23,8 +23,8 @@ start: >
 client: {{.Client}}
 # client: {protocol: http, port: 7000, get: {path: /keys/$KEY}, put: {method: PUT, path: /keys/$KEY, body: $VALUE}}
 #   Patterns match the status and the body. In get, ok: '200 .*"value":"(.*?)"' extracts the value.
-#   Next to protocol, absent: '404' matches a missing key. If followers reject writes, add their
-#   response as no_effect: '503', and use address: '$HOST:7000,${others $HOST:7000}' for port.
+#   Next to protocol, absent: '404' matches a missing key. If followers reject requests, add their
+#   response as not_leader: '503'. Headers and bodies may identify a request by $CLIENT and $SEQ.
 #   With append or increment next to put, a write that is applied twice fails the test.
 # client: {protocol: redis, port: 7000, get: MY.GET $KEY, put: MY.PUT $KEY $VALUE, absent: NOTFOUND} # if not GET and SET
 

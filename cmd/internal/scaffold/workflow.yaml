@@ -1,4 +1,4 @@
-# Set the repository variable ORDEAL_REPOSITORY to the URL of your team's clone of Ordeal.
+# Set the repository variable URL_OF_ORDEAL to the URL of your team's clone of Ordeal.
 name: ordeal
 on: [push, pull_request]
 jobs:
@@ -12,7 +12,7 @@ jobs:
         run: |
           git clone --depth=1 "$REPOSITORY" "$RUNNER_TEMP/ordeal"
           go -C "$RUNNER_TEMP/ordeal" install ./cmd/ordeal
-        env: {REPOSITORY: "${{ vars.ORDEAL_REPOSITORY }}"}
+        env: {REPOSITORY: "${{ vars.URL_OF_ORDEAL }}"}
       - name: Test with new seeds
         run: go test ./faulttest -count=1 -timeout=1h
         env: {ORDEAL_FLAGS: "-seed=${{ github.run_number }}000"}
