@@ -19,7 +19,7 @@ import (
 // testdata/results/make.sh makes the fixtures.
 func TestStoredResults(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"v1", "v4", "v6"} {
+	for _, version := range []string{"v1", "v4", "v6", "v6-state10"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			checkStoredResults(t, "testdata/results/"+version+".tar.gz")

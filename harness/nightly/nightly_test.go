@@ -321,6 +321,24 @@ func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 	night(cli.ExitFail, 1, "regression")
 }
 
+func TestPageNamesTheTestedCommits(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{160: "stale read"})
+	night := func(code int, commit string) string {
+		t.Helper()
+		s.main(code, "-seeds=30")
+		s.edit("shard-0", func(state *results.Shard) { state.NightlyRuns[len(state.NightlyRuns)-1].Revision = commit })
+		s.main(code, "-merge")
+		return s.read(results.IndexFile)
+	}
+	night(cli.ExitOK, "aaa")
+	require.Contains(t, night(cli.ExitOK, "aaa"),
+		"tested <b>aaa</b>, which has had 60 runs in all. They may have missed a bug that fails fewer than 1 in 20 runs.")
+	page := night(cli.ExitFail, "bbb")
+	require.Contains(t, page, "tested <b>bbb</b>, which has had 30 runs in all.")
+	require.Contains(t, page, "last absent at aaa, in 30 runs")
+}
+
 // TestFailureThatOnlyItsSeedShowsStaysOpen checks a failure whose case never fails. Only as many seeds as
 // Fisher's test requires can show that it is gone.
 func TestFailureThatOnlyItsSeedShowsStaysOpen(t *testing.T) {

@@ -6,7 +6,7 @@
 # EXECUTABLE saves the build, if you have that of COMMIT. A new format of the cases, the reports or the
 # nightly state adds a fixture. The earlier ones never change. They come from:
 #
-#	1 b2a16414, 4 cb0b0ee9, 6 7659a877d
+#	1 b2a16414, 4 cb0b0ee9, 6 7659a877d, 6-state10 143d6567a
 set -euo pipefail
 usage='usage: make.sh VERSION COMMIT [EXECUTABLE]'
 version=${1:?$usage} commit=${2:?$usage} executable=${3:+$(realpath "$3")}
@@ -34,7 +34,7 @@ ordeal run "${flags[@]}" -checks=history -keep=1 -out=passed
 
 # Mask the directories of the source and of the cache. The data of a report must keep its length.
 find nightly passed -name summary.json -o -name report.gob |
-	xargs perl -pi -e 's{/[\w./-]+?(?=/(system/store/|ordeal/[0-9a-f]{10}))}{"/" . "x" x (length($&) - 1)}ge'
+	xargs perl -pi -e 's{/[\w./-]+?(?=/(system/store/|cluster/simtest/|ordeal/[0-9a-f]{10}))}{"/" . "x" x (length($&) - 1)}ge'
 
 # No command reads the pages, the logs or the files of the nodes.
 tar --exclude='*.html' --exclude='*.log*' --exclude=nodes --exclude=messages.txt --exclude=issue.md \
