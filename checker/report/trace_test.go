@@ -30,7 +30,7 @@ var (
 // packets that the simulator has carried.
 func TestPicturesAgreeWithTraces(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "ordeal")
-	built, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "ordeal/cmd/ordeal").CombinedOutput()
+	built, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "../../cmd/ordeal").CombinedOutput()
 	require.NoError(t, err, "%s", built)
 	ordeal := func(args ...string) {
 		cmd := exec.CommandContext(t.Context(), binary, args...)

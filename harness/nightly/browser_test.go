@@ -35,9 +35,10 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 	s := newFixture(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
 	s.main(cli.ExitFail, "-shard=1/3 -seeds=2")
 	s.main(cli.ExitFail, "-shard=2/3 -seeds=2")
-	// A fake run has no logs, so its report is replaced.
-	reports, err := filepath.Glob(filepath.Join(s.dir, "*", results.RunsDir, "*", runs.ReportFile))
+	// A fake run has no logs, so the report of its shrunk form is replaced.
+	reports, err := filepath.Glob(filepath.Join(s.dir, "*", results.RunsDir, "*", runs.ShrunkDir, runs.ReportFile))
 	require.NoError(t, err)
+	require.NotEmpty(t, reports)
 	for _, file := range reports {
 		require.NoError(t, os.WriteFile(file, failureReport(t), 0o644))
 	}

@@ -30,7 +30,7 @@ func TestMisplacedVariables(t *testing.T) {
 	t.Parallel()
 	const plain = ": only ${env NAME} is valid here"
 	for text, want := range map[string]string{
-		start + httpClient + ", headers: {X: $HOST}}":                ":3: client: headers: X: unknown variable $HOST (valid: KEY, VALUE)",
+		start + httpClient + ", headers: {X: $HOST}}":                ":3: client: headers: X: unknown variable $HOST (valid: KEY, VALUE, CLIENT, SEQ, REQUEST)",
 		start + httpClient + ", headers: {X: '${KEYS}'}}":            "valid: KEY, VALUE",
 		start + httpClient + ", headers: {X: $OLD}}":                 "unknown variable $OLD",
 		start + httpClient + ", headers: {X: '${KEY'}}":              "want a variable and }",
