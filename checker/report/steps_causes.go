@@ -88,6 +88,11 @@ func chooseCauses(all []cause, limit int) (steps []reportStep) {
 	choose(rankDirect, 1, causesMax)
 	choose(rankDirect, familyMax, causesMax)
 	choose(rankAside, familyMax, causesMin)
+	// The effects of a fault are later than the fault itself, but must not displace it.
+	isFault := func(c cause) bool { return c.Kind == stepFault }
+	if i := slices.IndexFunc(all, isFault); i >= 0 && len(chosen) < limit && !slices.ContainsFunc(chosen, isFault) {
+		chosen = append(chosen, all[i])
+	}
 	slices.SortFunc(chosen, func(a, b cause) int { return a.position - b.position })
 	for _, c := range chosen {
 		c.Reason, c.isPrecursor = c.reason, c.precursor != ""
