@@ -35,7 +35,7 @@ func TestMisplacedVariables(t *testing.T) {
 		start + httpClient + ", headers: {X: $OLD}}":                 "unknown variable $OLD",
 		start + httpClient + ", headers: {X: '${KEY'}}":              "want a variable and }",
 		start + httpClient + ", headers: {X-$KEY: a}}":               "a name cannot have variables",
-		start + httpClient + ", delete: {path: /$KEY/$VALUE}}":       "delete: unknown variable $VALUE (valid: KEY)",
+		start + httpClient + ", delete: {path: /$KEY/$VALUE}}":       "delete: unknown variable $VALUE (valid: KEY, CLIENT, SEQ, REQUEST)",
 		start + httpClient + ", delete: {path: /$KEY, method: $M}}":  "method: $M" + plain,
 		start + httpClient + ", absent: 404 $KEY}":                   "absent: $KEY" + plain,
 		start + redisClient + ", get: 'GET ${NAME} $KEY'}":           "get: want a command with $KEY and no other",
