@@ -311,7 +311,7 @@ func TestRunWithoutACase(t *testing.T) {
 	b := fixedBuild()
 	a, err := dir.searcher(b, old).Verify(ctx, dir.path)
 	require.NoError(t, err)
-	require.Contains(t, a.String(), "cannot tell: it was interrupted before the first attempt")
+	require.Contains(t, a.String(), "cannot tell: it was interrupted before the run had a case")
 	require.Len(t, b.runs, 1)
 }
 
