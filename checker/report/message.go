@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"ordeal/world"
 )
@@ -92,11 +93,24 @@ func WriteMessages(w io.Writer, all []Message) error {
 		line := append(appendSeconds(out.AvailableBuffer(), m.Sent), '\t')
 		line = appendSeconds(line, m.Arrived)
 		for _, field := range []string{m.From, m.To, strconv.FormatUint(m.Region, 10), m.Text, m.About, m.Loss} {
-			line = append(append(line, '\t'), field...)
+			line = appendText(append(line, '\t'), field)
 		}
 		_, _ = out.Write(append(line, '\n')) // Flush returns the error
 	}
 	return out.Flush()
+}
+
+// appendText appends a field. It escapes control characters and invalid bytes as a URL does, because they would
+// end the field, or make grep take the file for binary.
+func appendText(b []byte, field string) []byte {
+	for i, r := range field {
+		if r < ' ' || (r == utf8.RuneError && !strings.HasPrefix(field[i:], string(r))) {
+			b = fmt.Appendf(b, "%%%02x", field[i])
+		} else {
+			b = utf8.AppendRune(b, r)
+		}
+	}
+	return b
 }
 
 // appendSeconds appends a time in seconds, with nine decimal places. It is much faster than fmt's

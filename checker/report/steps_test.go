@@ -267,6 +267,21 @@ func TestLongCounterexampleKeepsTheWrongResponse(t *testing.T) {
 	}
 }
 
+func TestWrongCallOfACheckStaysReadable(t *testing.T) {
+	t.Parallel()
+	call := &checker.Call{
+		Client: "check", Sent: at(1000), Returned: at(1000),
+		Text:     "calls RawScan(limit:1 reverse:true) for region 7 on s2",
+		Response: "got {}, want the rejection of a key outside the region",
+	}
+	d := &Data{Violations: []checker.Violation{{Check: "model", At: at(1000), Call: call}}}
+	require.Equal(t, []string{
+		" 1. 1.000 s  check: " + call.Text,
+		"             → " + call.Response + wrongMark,
+		" 2. 1.000 s  FAILURE: Model",
+	}, d.StepLines(80))
+}
+
 func TestOperatorIsAStepUnlessItHasFinished(t *testing.T) {
 	t.Parallel()
 	d := contendedRun()

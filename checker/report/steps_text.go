@@ -61,13 +61,18 @@ const (
 	failureLinesMax = 6
 )
 
-// lines is like line, but continues a long fault or failure on further lines, and adds the hidden
-// attempts of a request.
+// lines is like line, but continues a long fault, failure or wrong call of a check on further lines, and adds the
+// hidden attempts of a request.
 func (s reportStep) lines(width int) []string {
 	switch s.Kind {
 	case stepRequest:
 		indent := func(attempt string) string { return phrase.Clip("  "+printable(attempt), width) }
-		return append([]string{s.line(width)}, xslices.Map(s.hidden, indent)...)
+		lines := []string{s.line(width)}
+		if s.Wrong && len(s.ops) == 0 && s.line(math.MaxInt) != lines[0] {
+			response := phrase.Clip("→ "+printable(s.Result), width-len(wrongMark)) + wrongMark
+			lines = append(breakLines(printable(s.Actor+": "+s.Code), width, faultLinesMax), response)
+		}
+		return append(lines, xslices.Map(s.hidden, indent)...)
 	case stepFault:
 		return breakLines(s.line(math.MaxInt), width, faultLinesMax)
 	case stepFailure, stepInvariant:

@@ -154,6 +154,15 @@ func TestMessagesSurviveTheirFile(t *testing.T) {
 	require.ErrorContains(t, err, "unsupported first line")
 }
 
+func TestFileOfMessagesIsText(t *testing.T) {
+	t.Parallel()
+	var file bytes.Buffer
+	require.NoError(t, WriteMessages(&file, []Message{{Text: "get\té\x00", About: "k\xff \ufffd"}}))
+	read, err := ReadMessages(&file)
+	require.NoError(t, err)
+	require.Equal(t, []Message{{Text: "get%09é%00", About: "k%ff \ufffd"}}, read)
+}
+
 func TestAppendSeconds(t *testing.T) {
 	t.Parallel()
 	for at, want := range map[world.Time]string{

@@ -23,7 +23,7 @@ type executedCall struct {
 }
 
 // violation returns the violation for a response to the current call that differs from the model.
-// Its events are the latest writes of the call's keys, and then the call with its context.
+// Its events are the latest writes of the call's keys, and then the call's destination.
 func (c *Client) violation(prediction *apimodel.Prediction, difference error) *checker.Violation {
 	var events []checker.Event
 	for _, e := range c.executed {
@@ -34,15 +34,13 @@ func (c *Client) violation(prediction *apimodel.Prediction, difference error) *c
 	}
 	events = events[max(0, len(events)-earlierCallsMax):]
 
-	to := "kvclient"
 	var receiver world.Objects
 	if !c.library {
 		context := c.call.GetContext()
 		receiver = phrase.Region(context.GetRegionId()).Objects()
-		to = fmt.Sprintf("%s, with the context {%.300v}", region.Format(c.region), context)
+		text := fmt.Sprintf("the call was meant for %s, with the context {%.300v}", region.Format(c.region), context)
+		events = append(events, checker.Event{At: c.p.Now(), Text: text})
 	}
-	text := fmt.Sprintf("the call with the wrong response: %s to %s", describe(c.call), to)
-	events = append(events, checker.Event{At: c.p.Now(), Text: text})
 	v := c.env.Property.Violation("%v, for %s", difference, c.call.ProtoReflect().Descriptor().Name())
 	v.SetEvents(events...)
 	v.Concerns = v.Concerns.Union(receiver)

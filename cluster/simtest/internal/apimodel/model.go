@@ -153,8 +153,8 @@ type Prediction struct {
 	region Span
 	// scanned is the last range that the call covers. It is empty if the call has no range.
 	scanned Span
-	// invalid is set if the store must reject the call.
-	invalid bool
+	// flaw is the first reason why the store must reject the call, or "".
+	flaw string
 	// optional is set if the store may reject the call although it is valid.
 	optional bool
 	// touches is set if the call has a key or a nonempty range. A store may accept or reject a call
@@ -180,22 +180,22 @@ func (m *Model) predictChoice(call wire.Call, region Span, misaddressed bool, ch
 		choice:  chosen,
 		region:  region,
 		scanned: Span{Start: m.prefix, End: m.prefix},
-		invalid: misaddressed,
 	}
+	pr.require(!misaddressed, "a wrong context")
 
 	pr.want = pr.raw()
 	isTxnCall := pr.want == nil
-	pr.require(m.txn == isTxnCall) // a cluster serves only one API
+	pr.require(m.txn == isTxnCall, "a call of the other API")
 	if isTxnCall {
 		pr.want = pr.transactional()
 		pr.recordRead()
 	}
 
 	if !pr.touches {
-		pr.invalid = false
+		pr.flaw = ""
 	}
 	// A call that is rejected as a whole is harmless.
-	if pr.invalid && !pr.InParts {
+	if pr.flaw != "" && !pr.InParts {
 		pr.Forbidden = false
 	}
 	return pr
@@ -214,7 +214,7 @@ func (pr *Prediction) Effect() int {
 		return a.lock == b.lock && bytes.Equal(a.at(latest).value, b.at(latest).value)
 	}
 	switch {
-	case pr.invalid || pr.Forbidden || !pr.touches:
+	case pr.flaw != "" || pr.Forbidden || !pr.touches:
 		return -1
 	case IsRead(pr.call):
 		return wire.Size(pr.want)
@@ -234,21 +234,26 @@ func (pr *Prediction) Refusal() string {
 	case interface{ GetErrors() []*kv.KeyError }:
 		first = cmp.Or(want.GetErrors()...)
 	}
-	if first == nil || pr.invalid || pr.Forbidden {
+	if first == nil || pr.flaw != "" || pr.Forbidden {
 		return ""
 	}
 	return fmt.Sprintf("%T: %s", pr.call, cmp.Or(first.Abort, "locked"))
 }
 
-// require marks the call as invalid unless ok is true.
-func (pr *Prediction) require(ok bool) { pr.invalid = pr.invalid || !ok }
+// require marks the call as invalid unless ok is true. flaw describes such a call.
+func (pr *Prediction) require(ok bool, flaw string) {
+	if !ok && pr.flaw == "" {
+		pr.flaw = flaw
+	}
+}
 
 // forbidIf marks the call as forbidden if cond is true.
 func (pr *Prediction) forbidIf(cond bool) { pr.Forbidden = pr.Forbidden || cond }
 
 // key validates a key of the call, and returns its state before the call.
 func (pr *Prediction) key(key []byte) keyState {
-	pr.require(pr.isValidKey(key) && pr.region.Has(string(key)))
+	pr.require(pr.isValidKey(key), "an empty or oversized key")
+	pr.require(pr.region.Has(string(key)), "a key outside the region")
 	pr.touches = true
 	pr.keys = append(pr.keys, string(key))
 	pr.forbidIf(!strings.HasPrefix(string(key), pr.before.prefix))
@@ -304,8 +309,8 @@ func (pr *Prediction) Check(got proto.Message, rejection string, more bool) (exe
 		return false, fmt.Errorf("got the rejection %.200q, want {%.400v}", rejection, pr.want)
 	case rejection != "" || regionErr != nil:
 		return false, nil
-	case pr.invalid:
-		return true, fmt.Errorf("got {%.300v}, want a rejection", got)
+	case pr.flaw != "":
+		return true, fmt.Errorf("got {%.300v}, want the rejection of %s", got, pr.flaw)
 	}
 	pr.adoptChoices(got)
 	pr.normalize(got, more)
@@ -316,7 +321,7 @@ func (pr *Prediction) Check(got proto.Message, rejection string, more bool) (exe
 }
 
 // mustBeAccepted reports whether the store has no reason to reject the call.
-func (pr *Prediction) mustBeAccepted() bool { return pr.touches && !pr.invalid && !pr.optional }
+func (pr *Prediction) mustBeAccepted() bool { return pr.touches && pr.flaw == "" && !pr.optional }
 
 // normalize removes the parts of a response that the model does not predict.
 func (pr *Prediction) normalize(got proto.Message, more bool) {

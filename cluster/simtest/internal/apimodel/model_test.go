@@ -173,6 +173,6 @@ func TestFutureTimestamps(t *testing.T) {
 		&kv.GetRequest{Key: key, Version: latest, NeedCommitTs: true}:                               false,
 	} {
 		step := New("p/", true /* txn */).Predict(call, Span{}, false /* misaddressed */)
-		require.Equal(t, invalid, step.invalid, "%T{%v}", call, call)
+		require.Equal(t, invalid, step.flaw != "", "%T{%v}", call, call)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // most one version and no lock, so raw reads share the transactional code by reading at latest.
 func (pr *Prediction) raw() proto.Message {
 	if r, ok := pr.call.(interface{ GetCf() string }); ok {
-		pr.require(r.GetCf() == "" || r.GetCf() == "default")
+		pr.require(r.GetCf() == "" || r.GetCf() == "default", "another column family")
 	}
 	switch r := pr.call.(type) {
 	case *kv.RawGetRequest:
@@ -66,7 +66,7 @@ func (pr *Prediction) compareAndSwap(r *kv.RawCASRequest) *kv.RawCASResponse {
 	bothAbsent := !previous.exists && r.PreviousNotExist
 	bothEqual := previous.exists && !r.PreviousNotExist && bytes.Equal(previous.value, r.PreviousValue)
 	matches := bothAbsent || bothEqual
-	pr.require(len(r.PreviousValue) <= region.MaxValueSize)
+	pr.require(len(r.PreviousValue) <= region.MaxValueSize, "an oversized value")
 
 	// The new value must be valid even if the comparison fails.
 	pr.put(r.Key, r.Value, r.Ttl)
@@ -80,7 +80,7 @@ func (pr *Prediction) compareAndSwap(r *kv.RawCASRequest) *kv.RawCASResponse {
 // put replaces the value of a raw key. The store does not support TTLs, so any but 0 is invalid.
 func (pr *Prediction) put(key, value []byte, ttl uint64) {
 	pr.key(key)
-	pr.require(len(value) <= region.MaxValueSize && ttl == 0)
+	pr.require(len(value) <= region.MaxValueSize && ttl == 0, "an oversized value or a TTL")
 	pr.Next.keys[string(key)] = keyState{versions: []version{{value: value, exists: true}}}
 }
 
@@ -108,12 +108,12 @@ func (pr *Prediction) keyRange(start, end []byte, begins, ends bool) (keys [][]b
 	}
 
 	if begins {
-		pr.require(pr.region.Has(string(start)))
+		pr.require(pr.region.Has(string(start)), "a range that begins outside the region")
 	}
 	if ends {
 		inside := pr.scanned.clip(pr.region)
 		overlaps := len(end) == 0 || inside.Start < inside.End
-		pr.require(inside.End == string(end) && overlaps)
+		pr.require(inside.End == string(end) && overlaps, "a range that ends outside the region")
 	}
 	pr.touches = true
 	for _, k := range pr.keysIn(pr.scanned) {

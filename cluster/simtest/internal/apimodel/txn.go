@@ -30,9 +30,9 @@ const rolledBack = 0
 // transactional returns the response to a call of the transactional API. The keys of one command
 // are evaluated against the state before the command, even if they repeat.
 func (pr *Prediction) transactional() proto.Message {
-	pr.require(!pr.hasFutureTimestamp(pr.call.ProtoReflect()))
+	pr.require(!pr.hasFutureTimestamp(pr.call.ProtoReflect()), "a future timestamp")
 	_, isKnownLevel := kv.IsolationLevel_name[int32(pr.call.GetContext().GetIsolationLevel())]
-	pr.require(isKnownLevel || !IsRead(pr.call))
+	pr.require(isKnownLevel || !IsRead(pr.call), "an unknown isolation level")
 	switch r := pr.call.(type) {
 	case *kv.GetRequest:
 		return pr.get(r)
@@ -110,7 +110,7 @@ func (pr *Prediction) deleteRange(r *kv.DeleteRangeRequest) *kv.DeleteRangeRespo
 	if r.NotifyOnly {
 		return &kv.DeleteRangeResponse{}
 	}
-	pr.InParts = !pr.invalid
+	pr.InParts = pr.flaw == ""
 	for _, key := range keys {
 		k := pr.key(key)
 		k.versions, k.pending = nil, nil
@@ -329,7 +329,7 @@ func (pr *Prediction) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.
 // transaction has already committed are no error. If there are only such keys, the response has the
 // earlier commit timestamp.
 func (pr *Prediction) commit(r *kv.CommitRequest) *kv.CommitResponse {
-	pr.require(r.CommitVersion > r.StartVersion)
+	pr.require(r.CommitVersion > r.StartVersion, "a commit before the start")
 	var keyErr *kv.KeyError
 	var fresh uint64   // the commit timestamp, if this call commits a key
 	var earlier uint64 // the commit timestamp of a key that was committed before
@@ -362,7 +362,7 @@ func (pr *Prediction) commit(r *kv.CommitRequest) *kv.CommitResponse {
 func (pr *Prediction) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
 	ends := append(slices.Clone(r.TxnInfos), &kv.TxnInfo{Txn: r.StartVersion, Status: r.CommitVersion})
 	for _, end := range ends {
-		pr.require(end.Status == rolledBack || end.Status > end.Txn)
+		pr.require(end.Status == rolledBack || end.Status > end.Txn, "a commit before the start")
 	}
 	resp := &kv.ResolveLockResponse{}
 	for _, key := range pr.keysOrRegion(r.Keys) {

@@ -77,25 +77,25 @@ func (pr *Prediction) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 
 // validatePrewrite validates the parts of a prewrite that do not depend on the state.
 func (pr *Prediction) validatePrewrite(r *kv.PrewriteRequest) {
-	pr.require(pr.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
+	pr.require(pr.isValidKey(r.PrimaryLock) && r.StartVersion != 0, "an invalid primary key or start")
 	// A pessimistic transaction has an action for each mutation.
-	pr.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations))
+	pr.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations), "a wrong number of pessimistic actions")
 	var secondaries [][]byte // only an async commit has any
 	if r.UseAsyncCommit {
 		secondaries = r.Secondaries
 	}
 	for _, key := range secondaries {
-		pr.require(pr.isValidKey(key))
+		pr.require(pr.isValidKey(key), "an invalid secondary key")
 		pr.forbidIf(!strings.HasPrefix(string(key), pr.before.prefix))
 	}
 	size := 0
 	for _, m := range r.Mutations {
 		size += len(m.Key) + len(m.Value)
-		pr.require(len(m.Value) <= region.MaxValueSize)
+		pr.require(len(m.Value) <= region.MaxValueSize, "an oversized value")
 		_, knownOp := kv.Op_name[int32(m.Op)]
-		pr.require(knownOp && m.Op != kv.Op_PessimisticLock)
+		pr.require(knownOp && m.Op != kv.Op_PessimisticLock, "a wrong kind of mutation")
 	}
-	pr.require(size <= region.BatchBytesMax && len(secondaries) <= KeysMax)
+	pr.require(size <= region.BatchBytesMax && len(secondaries) <= KeysMax, "an oversized batch")
 }
 
 // assertionHolds reports whether a mutation's assertion agrees with the existence of its key.
@@ -153,14 +153,14 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 // pessimisticLock locks all keys of the request or none. A commit after r.ForUpdateTs is a
 // conflict, unless the request forces the lock, in which case the result reports that commit.
 func (pr *Prediction) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLockResponse {
-	pr.require(pr.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
+	pr.require(pr.isValidKey(r.PrimaryLock) && r.StartVersion != 0, "an invalid primary key or start")
 	// Both responses are built, because any later key may still fail the call.
 	resp := &kv.PessimisticLockResponse{}
 	failed := &kv.PessimisticLockResponse{}
 	force := r.WakeUpMode == kv.PessimisticLockWakeUpMode_WakeUpModeForceLock
 	for _, m := range r.Mutations {
 		k := pr.key(m.Key)
-		pr.require(m.Op == kv.Op_PessimisticLock)
+		pr.require(m.Op == kv.Op_PessimisticLock, "a wrong kind of mutation")
 		_, finished := k.outcomes[r.StartVersion]
 		v := k.at(latest)
 		conflict := k.committedAt > r.ForUpdateTs
