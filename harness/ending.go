@@ -141,15 +141,37 @@ func (cl *clients) checkClientsStopped() error {
 	return nil
 }
 
-// cutPowerAndRead performs the step power-loss. The clients write until the power fails, because
-// only recent writes can be unsynced. They use new keys, which overwrite no evidence.
+// The actions of the step power-loss on a server. Concurrent writes share their syncs, which is hard to get right.
+// But each of those syncs also completes what an earlier write has left unsynced, such as the rename of a file.
+const (
+	lossWithAllWriters = iota + 1
+	lossWithOneWriter
+)
+
+// cutPowerAndRead performs the step power-loss.
 func (p *player) cutPowerAndRead(step *StepRun) error {
 	if err := p.clients.checkClientsStopped(); err != nil {
 		return err
 	}
-	stopWriters := p.clients.startWriters(p.judge.outageMax())
+	actions := []int{0}
+	if p.cfg.Wall {
+		actions = xslices.Filter([]int{lossWithAllWriters, lossWithOneWriter}, step.Performs)
+	}
+	for _, action := range actions {
+		if err := p.cutPowerDuringWrites(step, action); err != nil {
+			return err
+		}
+	}
+	readErr := p.finalReads()
+	return firstConclusive(p.judge.probeQuietSystem(), readErr)
+}
+
+// cutPowerDuringWrites performs one action of that step. The clients write until the power fails, because only
+// recent writes can be unsynced. They use new keys, which overwrite no evidence.
+func (p *player) cutPowerDuringWrites(step *StepRun, action int) error {
+	stopWriters := p.clients.startWriters(p.judge.outageMax(), action == lossWithOneWriter)
 	err := step.Perform(func(proc world.Proc) string {
-		blackout := step.Injector().Inject(proc, 0 /* action */, catalog.Blackout())
+		blackout := step.Injector().Inject(proc, action, catalog.Blackout())
 		p.env.Locked(stopWriters)
 		proc.Sleep(generate.BlackoutDuration)
 		return blackout.Skipped
@@ -162,11 +184,7 @@ func (p *player) cutPowerAndRead(step *StepRun) error {
 		return err
 	}
 	p.env.waitWhile(func() bool { return p.clients.activeProcs > 0 }, drainTimeout)
-	if err := p.clients.checkClientsStopped(); err != nil {
-		return err
-	}
-	readErr := p.finalReads()
-	return firstConclusive(p.judge.probeQuietSystem(), readErr)
+	return p.clients.checkClientsStopped()
 }
 
 // firstConclusive returns the first of the results of checks that is neither nil nor Inapplicable.
@@ -181,10 +199,12 @@ func firstConclusive(results ...error) error {
 const writerPause = 50 * time.Millisecond
 
 // startWriters starts clients that write new keys until stop is called, and waits for at most limit
-// until each has tried its keys once. A workload with leases has none, because their holders would
-// block the final reads.
-func (cl *clients) startWriters(limit time.Duration) (stop func()) {
+// until each has tried its keys once. If isAlone is set, it also waits for a successful write, after which only
+// that client continues, with that key. A workload with leases has no writers, because their holders would block
+// the final reads.
+func (cl *clients) startWriters(limit time.Duration, isAlone bool) (stop func()) {
 	stopping, inFirstRound := false, 0
+	var lone *workloads.Ctx
 	cl.probeGeneration++
 	for _, t := range cl.record.traffic {
 		if t.Load.Lease > 0 || len(t.Load.ProbeKinds()) == 0 || cl.cfg.Unprobed {
@@ -197,18 +217,21 @@ func (cl *clients) startWriters(limit time.Duration) (stop func()) {
 			cl.startClient(t, i, func(c *workloads.Ctx) {
 				writeAll := func() {
 					for _, key := range own {
-						t.Load.SendProbe(c, workloads.Probe{Kind: t.Load.ProbeKinds()[0], Key: key, Stays: true})
+						probe := workloads.Probe{Kind: t.Load.ProbeKinds()[0], Key: key, Stays: true}
+						if t.Load.SendProbe(c, probe) == workloads.ProbeServed && isAlone && lone == nil {
+							lone, own = c, []string{key}
+						}
 					}
 				}
 				writeAll()
 				inFirstRound--
-				for c.Proc.Sleep(writerPause); !stopping; c.Proc.Sleep(writerPause) {
+				for c.Proc.Sleep(writerPause); !stopping && (lone == nil || lone == c); c.Proc.Sleep(writerPause) {
 					writeAll()
 				}
 			})
 		}
 	}
 	cl.probeGeneration++
-	cl.env.waitWhile(func() bool { return inFirstRound > 0 }, limit)
+	cl.env.waitWhile(func() bool { return inFirstRound > 0 || (isAlone && cl.activeProcs > 1) }, limit)
 	return func() { stopping = true }
 }

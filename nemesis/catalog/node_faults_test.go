@@ -159,7 +159,7 @@ func (t delayedCrashTarget) Crash(n world.NodeID) (target.LostWrites, error) {
 	return lost, err
 }
 
-func (t delayedCrashTarget) Blackout(nodes []world.NodeID) (target.LostWrites, error) {
+func (t delayedCrashTarget) Blackout(nodes []world.NodeID, _ bool) (target.LostWrites, error) {
 	return t.Crash(nodes[0])
 }
 

@@ -80,7 +80,7 @@ func (*processTarget) Survivors() []world.NodeID { return nil }
 
 func (*processTarget) RestartSurvivors() {}
 
-func (s *processTarget) Blackout(nodes []world.NodeID) (sum target.LostWrites, err error) {
+func (s *processTarget) Blackout(nodes []world.NodeID, _ bool) (sum target.LostWrites, err error) {
 	_, err = fault.ForEachNode(s, nodes, "crash", func(n world.NodeID) error {
 		lost, err := s.Crash(n)
 		sum = fault.AddLosses(sum, lost)

@@ -15,12 +15,12 @@ func (s *Scope) Crash(nodes []world.NodeID, isFirst bool) (Evidence, error) {
 }
 
 // cutPower cuts the power of nodes and sums their lost writes. If the target implements Processes,
-// they all lose power at the same moment.
+// they all lose power at the same moment. A fault with a condition has already chosen that moment.
 func (s *Scope) cutPower(nodes []world.NodeID, isFirst bool) (Evidence, error) {
 	who := s.Names(nodes)
 	if b, ok := target.As[target.Processes](s.Target); ok {
 		called := s.Now()
-		lost, err := b.Blackout(nodes)
+		lost, err := b.Blackout(nodes, s.match != nil)
 		if isFirst {
 			s.MarkCrash(called, lost)
 		}

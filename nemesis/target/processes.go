@@ -28,8 +28,9 @@ type Processes interface {
 	// expires.
 	Serves(p world.Proc, n world.NodeID) bool
 
-	// Blackout cuts the power of several nodes simultaneously.
-	Blackout(nodes []world.NodeID) (LostWrites, error)
+	// Blackout cuts the power of several nodes simultaneously. Unless atOnce is set, it may wait briefly for the
+	// acknowledgment of a write.
+	Blackout(nodes []world.NodeID, atOnce bool) (LostWrites, error)
 
 	// Tolerates reports whether the system claims to survive the fault on one of its nodes.
 	Tolerates(DataFault) bool

@@ -20,7 +20,7 @@ type Backend interface {
 	Start(c *exec.Cmd) (Program, error)
 	// CutPower freezes a program, which may be nil, so that none of its further writes reach the
 	// disk, whose current fault is f. acked returns the time at which a client last received an
-	// acknowledgment of a write.
+	// acknowledgment of a write. If it is nil, the power is cut at once.
 	CutPower(p Program, f world.DiskFault, acked func() time.Time)
 	// Settle reverts the writes that were unsynced when the power was cut, and restores the disk's
 	// fault f. The program must have exited.
@@ -55,7 +55,7 @@ type Program interface {
 }
 
 // Before a power cut, each sync of the node's disk is delayed by PowerCutSyncDelay. The power is
-// cut as soon as a client receives an acknowledgment while a sync is pending, or after
+// cut as soon as a client receives the acknowledgment of a write since then, or after
 // PowerCutTimeout. This loses writes that were acknowledged before being synced, which a fast disk
 // would almost always hide. The disk is not stalled completely, because the node would soon stop
 // acknowledging writes.

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -239,12 +240,12 @@ func (b *Local) startWithClock(p *localProgram, wrappers int) (err error) {
 
 // CutPower implements Backend. Without a disk, it only stops the program.
 func (b *Local) CutPower(p Program, f world.DiskFault, acked func() time.Time) {
-	if b.disk != nil && p != nil {
+	if b.disk != nil && p != nil && acked != nil {
 		b.disk.Inject(f.With(world.DiskFault{Slow: PowerCutSyncDelay}))
-		deadline := time.Now().Add(PowerCutTimeout)
-		for time.Now().Before(deadline) {
-			pendingSince := b.disk.SyncsDelayedSince()
-			if !pendingSince.IsZero() && acked().After(pendingSince) {
+		slowedAt := time.Now()
+		for time.Since(slowedAt) < PowerCutTimeout {
+			// An earlier acknowledgment may be that of a write whose sync was still fast.
+			if acked().After(cmp.Or(b.disk.SyncsDelayedSince(), slowedAt.Add(PowerCutSyncDelay))) {
 				break
 			}
 			time.Sleep(PowerCutPollInterval)

@@ -311,8 +311,8 @@ func (m *Machine) killLocked() error {
 	}
 }
 
-// cutPower freezes the node so that none of its further writes reach the disk. acked returns the
-// time at which a client last received an acknowledgment of a write.
+// cutPower freezes the node so that none of its further writes reach the disk. acked is that of
+// Backend.CutPower.
 func (m *Machine) cutPower(acked func() time.Time) {
 	m.mu.Lock()
 	p, fault := m.runningProgram(), m.diskFault

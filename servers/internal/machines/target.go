@@ -54,7 +54,7 @@ func (s *Cluster) Up(id world.NodeID) bool { return id == clientsNode || s.node(
 
 // Crash implements target.Target.
 func (s *Cluster) Crash(id world.NodeID) (target.LostWrites, error) {
-	return s.processes.Blackout([]world.NodeID{id})
+	return s.processes.Blackout([]world.NodeID{id}, false /* atOnce */)
 }
 
 // Restart implements target.Target.
@@ -145,7 +145,7 @@ type processes struct {
 func (s *Cluster) Processes() target.Processes { return s.processes }
 
 // Blackout implements target.Processes. All nodes are frozen before the first is killed.
-func (s *processes) Blackout(ids []world.NodeID) (sum target.LostWrites, errs error) {
+func (s *processes) Blackout(ids []world.NodeID, atOnce bool) (sum target.LostWrites, errs error) {
 	s.cluster.state.PowerLoss.Store(true)
 	called := time.Now()
 	for _, m := range s.cluster.nodes { // in a fixed order, because blackouts may overlap
@@ -154,9 +154,13 @@ func (s *processes) Blackout(ids []world.NodeID) (sum target.LostWrites, errs er
 			defer m.powerMu.Unlock()
 		}
 	}
+	acked := s.cluster.lastAckTime
+	if atOnce {
+		acked = nil
+	}
 	var all sync.WaitGroup
 	for _, id := range ids {
-		all.Go(func() { s.cluster.node(id).cutPower(s.cluster.lastAckTime) })
+		all.Go(func() { s.cluster.node(id).cutPower(acked) })
 	}
 	all.Wait()
 	sum.Delay = time.Since(called)

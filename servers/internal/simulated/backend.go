@@ -104,7 +104,7 @@ func (p *simulatedProgram) Signal(s syscall.Signal) {
 // CutPower first slows down syncs, as backend.Local does, so that a write that is acknowledged
 // without a sync is lost.
 func (b *simulatedBackend) CutPower(p backend.Program, f world.DiskFault, acked func() time.Time) {
-	if p != nil {
+	if p != nil && acked != nil {
 		b.InjectDiskFault(f.With(world.DiskFault{Slow: backend.PowerCutSyncDelay}))
 		slowedAt := time.Now()
 		end := slowedAt.Add(backend.PowerCutTimeout)
