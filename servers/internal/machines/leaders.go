@@ -35,6 +35,8 @@ type leaderTracker struct {
 	// publish is called with the result of each poll, and elected once for each election. They must not block.
 	publish func(leader int)
 	elected func(*Machine)
+	// isUrgent reports whether an election must be noticed at once, while the given node or none is the leader.
+	isUrgent func(leader world.NodeID) bool
 
 	// current is the ID of the leader, or 0 if none is known.
 	current atomic.Int64
@@ -75,8 +77,8 @@ const (
 	leaderPollInterval = 200 * time.Millisecond
 	// followerPollInterval replaces it for the followers of a leader, if the nodes log their elections.
 	followerPollInterval = time.Second
-	// leaderWaitInterval replaces it just after such a line. It is also the interval at which a fault that
-	// waits for a leader checks the result.
+	// leaderWaitInterval replaces it just after such a line, and while a fault waits for an election that is
+	// due. It is also the interval at which a fault that waits for a leader checks the result.
 	leaderWaitInterval = 10 * time.Millisecond
 	// leaderTimeout is how long a fault that targets the leader waits for one.
 	leaderTimeout = time.Second
@@ -98,10 +100,25 @@ func (s *Cluster) watchLeaders(now func() world.Time) {
 			}
 		}
 		s.leaders.elected = s.states.observeElection
+		s.leaders.isUrgent = s.isElectionUrgent
 		s.leaders.start()
 		s.states.leaders.Store(s.leaders)
 	}
 	s.watchCoordinator(now)
+}
+
+// isElectionUrgent implements leaderTracker.isUrgent. The faults that matter most fall between an election and its
+// first commit. Frequent polls would disturb real processes.
+func (s *Cluster) isElectionUrgent(leader world.NodeID) bool {
+	if s.cfg.Simulation == nil || !s.states.isAwaited(target.Elected) {
+		return false
+	}
+	if leader == 0 || s.node(leader).paused.Load() {
+		return true
+	}
+	return slices.ContainsFunc(s.nodes, func(m *Machine) bool {
+		return s.links.isCut(leader, world.NodeID(m.ID)) || s.links.isCut(world.NodeID(m.ID), leader)
+	})
 }
 
 // newLeaderTracker returns a tracker that has not started.
@@ -109,6 +126,7 @@ func newLeaderTracker(
 	leads func(context.Context, *servers.Node) (bool, error), nodes []*Machine, now func() world.Time,
 ) *leaderTracker {
 	l := &leaderTracker{leads: leads, now: now, publish: func(int) {}, elected: func(*Machine) {}}
+	l.isUrgent = func(world.NodeID) bool { return false }
 	for _, m := range nodes {
 		l.candidates = append(l.candidates, &candidate{Machine: m, wake: make(chan struct{}, 1)})
 	}
@@ -216,6 +234,8 @@ func (l *leaderTracker) poll(c *candidate) time.Duration {
 		return leaderWaitInterval
 	case l.logsElections && responds && !claims:
 		return followerPollInterval
+	case isUp && !claims && l.isUrgent(world.NodeID(l.current.Load())):
+		return leaderWaitInterval
 	}
 	return leaderPollInterval
 }

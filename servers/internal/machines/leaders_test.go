@@ -10,8 +10,10 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/fake"
+	"ordeal/servers/internal/simulated"
 	"ordeal/world"
 )
 
@@ -48,6 +50,26 @@ func TestOnlyAResponseEndsAClaim(t *testing.T) {
 			}
 			require.Equal(t, want, elections, between)
 		}
+	})
+}
+
+func TestFollowersArePolledOftenWhileAnElectionIsUrgent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(fake.Counter))
+		s.cfg.Simulation = new(simulated.Conn)
+		defer func() { s.cfg.Simulation = nil }()
+		leads := func(_ context.Context, n *servers.Node) (bool, error) { return n.ID == 1, nil }
+		l := newLeaderTracker(leads, s.nodes, stoppedAt(0))
+		l.isUrgent = s.isElectionUrgent
+		l.poll(l.candidates[0])
+
+		s.links.Cut(1, 3)
+		require.Equal(t, leaderPollInterval, l.poll(l.candidates[1]), "no fault waits")
+		defer s.states.watch(&stateWaiter{state: target.Elected})()
+		require.Equal(t, leaderWaitInterval, l.poll(l.candidates[1]))
+		s.links.Uncut(1, 3)
+		require.Equal(t, leaderPollInterval, l.poll(l.candidates[1]), "no election is due")
 	})
 }
 
