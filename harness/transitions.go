@@ -26,6 +26,8 @@ const (
 	// sparseWaveDivisor divides the number of keys that sparse clients fill. They would never use
 	// most.
 	sparseWaveDivisor = 16
+	// Sparse clients are silent at the start of one in silentTermOdds terms.
+	silentTermOdds = 3
 )
 
 // transitions passes the elections and faults of a server with a single group to its clients. Its
@@ -64,6 +66,9 @@ func (cl *clients) followLeaders() {
 				cl.record.leaderChanges++
 			}
 			t.Elected(cl.env.Now(), leader, t.backlog())
+			if t.Sparse && xrand.OneIn(t.rng, silentTermOdds) {
+				t.Silence()
+			}
 			if cl.env.Now().Sub(t.lastFault.From()) < time.Millisecond && t.cutsOff(t.lastFault) {
 				t.CutOff(cl.env.Now()) // the fault that this election has triggered was reported first
 			}

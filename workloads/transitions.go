@@ -17,6 +17,7 @@ import (
 //     Once the successor has acknowledged a write, they read that key.
 //   - Some of the others stand by, because a request would keep them waiting beyond the election.
 //   - The clients of a new leader at once read the last write of its predecessor.
+//   - Or all clients stay silent, because the first entry of a term repairs what the nodes have misunderstood.
 
 // Transitions tells the clients of a server about its changes of leader. Its users must take turns, as procs
 // do.
@@ -41,6 +42,8 @@ type Transitions struct {
 	predecessor world.NodeID
 	// isCutOff is set from a call of CutOff until the next election.
 	isCutOff bool
+	// isSilent is set from a call of Silence until the next event.
+	isSilent bool
 	// events counts the calls of Elected and CutOff. The latest was at eventAt.
 	events  int
 	eventAt world.Time
@@ -82,14 +85,18 @@ func (t *Transitions) Elected(now world.Time, leader world.NodeID, backlog int) 
 		backlog = 0
 	}
 	t.predecessor, t.leader, t.electedAt, t.isCutOff = t.leader, leader, now, false
+	t.isSilent = false
 	t.events++
 	t.eventAt = now
 	t.surge(now, electionSurge+backlog)
 }
 
+// Silence makes the clients send nothing at the start of the term that has just begun.
+func (t *Transitions) Silence() { t.isSilent = true }
+
 // CutOff reports that the leader has lost its quorum.
 func (t *Transitions) CutOff(now world.Time) {
-	t.isCutOff = true
+	t.isCutOff, t.isSilent = true, false
 	t.events++
 	t.eventAt = now
 	t.surgeLeft = 0
@@ -183,6 +190,8 @@ func (c *Ctx) react() {
 			c.awaitElection()
 		}
 	case c.Proc.Now() >= end:
+	case t.isSilent:
+		c.standBy(end, end.Sub(c.Proc.Now()), t.eventAt)
 	case node == t.leader && c.isReadOnly():
 		c.readLastWrite()
 	case node == t.leader && xrand.OneIn(c.Rand, 2):

@@ -76,4 +76,13 @@ func TestSparseClientsFollowTheLeader(t *testing.T) {
 	require.Positive(t, xslices.Count(ops, func(op routedOp) bool {
 		return isWrite(op) && op.Outcome == checker.Ok && op.Key == atOld.Key && op.Return <= atOld.Invoke
 	}), "the old leader is asked for a write of the new one")
+
+	transitions.Elected(r.w.Now(), 3, 50 /* backlog */)
+	transitions.Silence()
+	r.advance(5 * time.Second) // requests that had begun
+	transitions.Disturbed(r.w.Now(), 50 /* backlog */)
+	require.Empty(t, r.advance(5*time.Second))
+	cutOff = 3
+	transitions.CutOff(r.w.Now())
+	require.NotEmpty(t, r.advance(time.Second), "the next event ends the silence")
 }

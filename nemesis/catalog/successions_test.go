@@ -45,6 +45,7 @@ func TestSuccessionsFitTheRunAndTheSelection(t *testing.T) {
 			`then elected until elected.*: partition isolate\(matched-store\)`, `then elected.*: admin-command`,
 			`when member-change.*: partition`, `when mentions-snapshot.*: kill`,
 			`when (transfer|member-change).*matched-peer`, `when transfer then transfer.* until elected`,
+			`skip\(4\) within.*: kill majority`, `until elected.*: partition oneway\(follower.*->follower`,
 		},
 	} {
 		selection := mustParseSelection(t, list)

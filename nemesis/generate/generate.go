@@ -87,8 +87,8 @@ func Episodes(
 // allFaults generates the episodes, and the faults that belong to none.
 func (g *generator) allFaults() (nemesis.Schedule, []Episode) {
 	enabled := g.enabled()
-	if s := g.heldRun(enabled); len(s) > 0 {
-		return s, []Episode{{Pattern: windowPattern}}
+	if s, pattern := g.uniformRun(enabled); len(s) > 0 {
+		return s, []Episode{{Pattern: pattern}}
 	}
 	g.slow = g.slowdowns(enabled)
 	s, episodes := g.schedule(xslices.Filter(enabled, g.isEpisodic))
@@ -120,6 +120,26 @@ func (g *generator) allFaults() (nemesis.Schedule, []Episode) {
 		return ofClients, nil
 	}
 	return append(s, ofClients...), episodes
+}
+
+// uniformRunElectionsMax bounds the length of a run of uniformRun, whose entries must last until its end.
+const uniformRunElectionsMax = 60
+
+// uniformRun returns the schedule and the pattern of a run that has only one kind of rounds, or nil for any other
+// run. A user who names few families, or who tests an upgrade or leases, expects those faults in each run.
+func (g *generator) uniformRun(enabled []fault.Variant) (_ nemesis.Schedule, pattern string) {
+	needsOthers := hasFewFamilies(enabled) || nemesis.Includes(enabled, catalog.Upgrades.Name) || g.Options.Lease > 0
+	if !g.isLongRun() || g.End > uniformRunElectionsMax*g.Election() || needsOthers || g.Options.Light {
+		return nil, ""
+	}
+	episodic := xslices.Filter(enabled, g.isEpisodic)
+	switch draw := g.Rand.Float64(); {
+	case draw < heldRunShare && nemesis.Includes(enabled, catalog.GoroutinePauses.Name):
+		return g.dropLate(g.windows(g.omitExits(episodic), 0 /* at */)), windowPattern
+	case draw >= 1-reshuffledRunShare:
+		return g.dropLate(g.rounds(episodic, 0 /* at */, (*round).reshuffles)), successionPattern
+	}
+	return nil, ""
 }
 
 // One in sparedNodesOdds runs with leases has only faults of clients. While the nodes are unavailable, no

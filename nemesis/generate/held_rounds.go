@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
-	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/catalog"
 	"ordeal/nemesis/fault"
@@ -32,8 +31,6 @@ const (
 	// heldRunShare is the share of the long runs that consist of such rounds alone, if they can hold
 	// goroutines. Each round needs a sequence of events, which independent faults mostly prevent.
 	heldRunShare = 0.4
-	// heldRunElectionsMax bounds the length of those runs, whose entries must last until their end.
-	heldRunElectionsMax = 60
 	// heldElectionsMax bounds the time for which a hold outlasts the transition of its round, in election
 	// times.
 	heldElectionsMax = 4
@@ -55,18 +52,6 @@ const (
 	// One in fastReleaseOdds holds ends without slow syncs on its node.
 	fastReleaseOdds = 8
 )
-
-// heldRun returns the schedule of a run that has only rounds with holds, or nil for any other run. A user who
-// names few families, or who tests an upgrade or leases, expects those faults in each run.
-func (g *generator) heldRun(enabled []fault.Variant) nemesis.Schedule {
-	isPossible := nemesis.Includes(enabled, catalog.GoroutinePauses.Name) && g.isLongRun() &&
-		g.End <= heldRunElectionsMax*g.Election()
-	needsOthers := hasFewFamilies(enabled) || nemesis.Includes(enabled, catalog.Upgrades.Name) || g.Options.Lease > 0
-	if !isPossible || needsOthers || g.Options.Light || g.Rand.Float64() >= heldRunShare {
-		return nil
-	}
-	return g.dropLate(g.windows(g.omitExits(xslices.Filter(enabled, g.isEpisodic)), 0 /* at */))
-}
 
 func (r *round) heldRound() {
 	fault.Choose(r.Dice,

@@ -82,7 +82,7 @@ func (g *generator) successions(all []fault.Variant, at time.Duration) nemesis.S
 			fault.Weighted(1, r.retriedTransfer),
 			fault.Weighted(1, r.lateConnection),
 			fault.Weighted(1, r.disturbedMemberChange),
-			fault.Weighted(1, r.contestedElection),
+			fault.Weighted(1, r.reshuffles),
 			fault.Weighted(1, r.unnoticedElection),
 		)()
 	})
@@ -203,6 +203,11 @@ func (r *round) follower() fault.Selector {
 	return fault.Selector{Kind: fault.SelectFollower, N: r.Ordinal()}
 }
 
+// voters selects one follower, or enough of them to elect another leader.
+func (r *round) voters() fault.Selector {
+	return xrand.Pick(r.Rand, r.follower(), fault.Selector{Kind: fault.SelectMajority})
+}
+
 // absence returns a fault that keeps a store from taking part, or nil. Half of the absences are
 // isolations, in which the store keeps acting on old knowledge while the others replace it.
 func (r *round) absence(store fault.Selector) fault.Fault {
@@ -233,7 +238,12 @@ func (r *round) anyFaultOn(store fault.Selector) fault.Fault {
 // depose ends the current term with an absence of its leader, which begins after reign. The leader returns
 // when its successor has led for the time overlap. depose reports whether the round may have an absence.
 func (r *round) depose(reign, overlap time.Duration) bool {
-	f := r.inTerm(reign, r.absence(fault.MatchedStore))
+	return r.deposeBy(r.absence(fault.MatchedStore), reign, overlap)
+}
+
+// deposeBy is like depose, for a given absence, which may be nil.
+func (r *round) deposeBy(absence fault.Fault, reign, overlap time.Duration) bool {
+	f := r.inTerm(reign, absence)
 	if f.Fault == nil {
 		return false
 	}
@@ -264,9 +274,7 @@ func (r *round) disturbTerm() {
 	add := func(lasts time.Duration, f fault.Fault) { r.add(0, lasts, r.inTerm(r.soon(), f)) }
 	xrand.Pick(r.Rand,
 		// Voters must remember their votes, and the entries that they have just replaced.
-		func() {
-			add(faultDurationMin, r.crash(xrand.Pick(r.Rand, r.follower(), fault.Selector{Kind: fault.SelectMajority})))
-		},
+		func() { add(faultDurationMin, r.crash(r.voters())) },
 		// The leader's entries reach only some followers.
 		func() { add(r.briefly(), catalog.OneWayCut(fault.MatchedStore, r.follower())) },
 		// Its messages, or the responses, arrive in a later term.
@@ -314,27 +322,6 @@ func (r *round) depositions() {
 	for i := range r.Rand.Uint64N(uint64(r.DownMax())) {
 		r.add(0, r.length, r.absence(fault.Selector{Kind: fault.SelectFollower, N: first + i}))
 	}
-}
-
-// contestedElection makes several stores campaign at once. Slow links let their requests cross, and a pause
-// lets their timeouts expire together.
-func (r *round) contestedElection() {
-	pause := catalog.Pause{Nodes: fault.Selector{Kind: fault.SelectMajority}}
-	slow := catalog.SlowLinks{From: fault.EveryStore, Nodes: fault.EveryStore}
-	slow.By = r.LogUniform(raceSyncMin, r.Election()/backlogDivisor/2)
-	if !r.can(slow) {
-		return
-	}
-	reign := r.Election() / soonDivisor
-	if !r.sometimes() {
-		r.add(0, r.Election(), r.inTerm(reign, pause))
-	}
-	if !r.depose(reign+time.Millisecond, r.upTo(r.Election()/backlogDivisor)) {
-		return
-	}
-	r.disturbTerm()
-	r.length += r.Election()/2 + 4*slow.By
-	r.add(r.Election()/2, r.length-r.Election()/2, slow)
 }
 
 // unnoticedElection deposes a leader that keeps receiving old responses.
