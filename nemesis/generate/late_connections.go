@@ -45,17 +45,26 @@ func (g *generator) lateHold(node fault.Selector) (f catalog.HoldConnection, bef
 	return f, before, after
 }
 
-// lateConnection generates a round that deposes a leader with late connections.
-func (r *round) lateConnection() {
+// deposeLate ends the current term with an absence of its leader, which has late connections. It reports whether
+// the round may have those faults.
+func (r *round) deposeLate(absence fault.Fault) bool {
 	hold, before, after := r.lateHold(fault.MatchedStore)
 	held := r.inTerm(0, hold)
 	restart := r.inTerm(before+after+r.Election()/soonDivisor, r.crash(fault.Selector{Kind: fault.SelectMajority}))
-	if !r.can(hold) || !r.depose(before, r.upTo(r.Election()/backlogDivisor)) {
-		return
+	if !r.can(hold) || !r.deposeBy(absence, before, r.upTo(r.Election()/backlogDivisor)) {
+		return false
 	}
 	r.add(0, before+after, held)
 	if xrand.OneIn(r.Rand, lateRestartOdds) {
 		r.add(0, faultDurationMin, restart)
+	}
+	return true
+}
+
+// lateConnection generates a round that deposes a leader with late connections.
+func (r *round) lateConnection() {
+	if !r.deposeLate(r.absence(fault.MatchedStore)) {
+		return
 	}
 	// The leader must last, so the previous round gets time to finish.
 	delay := r.Election() / backlogDivisor

@@ -18,11 +18,20 @@ const (
 	reshuffledRunShare = 0.25
 	// reshufflesMax bounds the terms of a round.
 	reshufflesMax = 8
+	// One in lateTermOdds terms has late connections instead, for which it lasts about twice as long.
+	lateTermOdds = 5
 )
 
 // reshuffles generates such a round.
 func (r *round) reshuffles() {
 	for range r.Between(reshufflesMax/2, reshufflesMax) {
+		// A leader that is only deaf may stay, and the remaining terms would then never begin.
+		leader := fault.MatchedStore
+		isolation := catalog.Isolate(leader)
+		absence := r.pick(isolation, isolation, catalog.OneWayCut(leader, fault.Rest), r.crash(leader))
+		if xrand.OneIn(r.Rand, lateTermOdds) && r.deposeLate(absence) {
+			continue
+		}
 		if xrand.OneIn(r.Rand, 2) {
 			r.add(0, faultDurationMin, r.inTerm(0, r.crash(r.voters())))
 		} else {
@@ -32,13 +41,9 @@ func (r *round) reshuffles() {
 		if r.sometimes() {
 			reign += r.upTo(r.Election() / backlogDivisor)
 		}
-		if r.sometimes() && r.contest(reign) {
-			continue
+		if !r.sometimes() || !r.contest(reign) {
+			r.deposeBy(absence, reign, r.soon())
 		}
-		// A leader that is only deaf may stay, and the remaining terms would then never begin.
-		leader := fault.MatchedStore
-		isolation := catalog.Isolate(leader)
-		r.deposeBy(r.pick(isolation, isolation, catalog.OneWayCut(leader, fault.Rest), r.crash(leader)), reign, r.soon())
 	}
 	// An election time is an upper bound, and the terms for which the round lacks time are only skipped.
 	r.length /= 2
