@@ -221,7 +221,7 @@ func (d *Data) provesNeed(f world.FaultRecord) bool {
 func (p *failurePath) lastInjectedError() int {
 	last := -1
 	for i, f := range slices.Backward(p.d.Faults) {
-		if !f.InjectedError || f.From() > p.end {
+		if !(f.InjectedError || p.failsDisk(f)) || f.From() > p.end {
 			continue
 		}
 		if slices.Contains(f.Nodes, p.responder) || (p.responder == 0 && slices.ContainsFunc(f.Nodes, p.hasNode)) {
@@ -230,6 +230,13 @@ func (p *failurePath) lastInjectedError() int {
 		last = max(last, i)
 	}
 	return last
+}
+
+// failsDisk reports whether a fault has caused errors of a disk whose node the violation itself names.
+func (p *failurePath) failsDisk(f world.FaultRecord) bool {
+	return len(p.v.Ops) == 0 && f.TookEffect && slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool {
+		return i.Kind == world.DiskImpaired && !i.Bounded && !i.Halts && !i.LowSpace && p.hasNode(i.Node)
+	})
 }
 
 // isFailedCall reports whether a record is that of the violation's call, which is a step already.

@@ -282,6 +282,26 @@ func TestWrongCallOfACheckStaysReadable(t *testing.T) {
 	}, d.StepLines(80))
 }
 
+func TestOldFailureOfADiskExplainsItsNode(t *testing.T) {
+	t.Parallel()
+	fault := func(text string, atS float64, i world.Impairment) world.FaultRecord {
+		i.FromS, i.ToS = atS, atS+0.1
+		return world.FaultRecord{Kind: text, Fault: text, AtS: atS, HealS: i.ToS, TookEffect: true, Impairments: []world.Impairment{i}}
+	}
+	d := &Data{Violations: []checker.Violation{{Check: "start", At: at(60_000), Concerns: world.Objects{Nodes: []world.NodeID{2}}}}}
+	d.Faults = []world.FaultRecord{
+		fault("fails", 1, world.Impairment{Kind: world.DiskImpaired, Node: 2}),
+		fault("slow", 2, world.Impairment{Kind: world.DiskImpaired, Node: 2, Bounded: true}),
+		fault("elsewhere", 3, world.Impairment{Kind: world.DiskImpaired, Node: 1}),
+	}
+	for i := range causesMin {
+		d.Faults = append(d.Faults, fault(fmt.Sprint("kill ", i), 59.5, world.Impairment{Kind: world.NodeDown, Node: 2}))
+	}
+	steps := strings.Join(d.StepLines(100), "\n")
+	require.Contains(t, steps, "fault: fails")
+	require.NotRegexp(t, "slow|elsewhere", steps)
+}
+
 func TestOperatorIsAStepUnlessItHasFinished(t *testing.T) {
 	t.Parallel()
 	d := contendedRun()

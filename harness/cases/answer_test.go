@@ -359,6 +359,29 @@ func TestAnswerThatStopsWithoutACaseDoesNotPromiseToResume(t *testing.T) {
 	require.Contains(t, a.Reason, "before the run had a case; making one cannot resume")
 }
 
+func TestAnswerStandsIfTimeRunsOutWhileItsRunIsSaved(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	tester := testerOf(nil)
+	tester.Runner.Executor = stoppedBuild{}
+	v := newVerification(tester, Question{Case: lossCase(), Out: filepath.Join(t.TempDir(), "replay")})
+	failed := attemptsOf(1, checker.FAIL, "lost write")[0]
+	failed.Config = v.Attempt(1).Run().WithDefaults()
+	require.NoError(t, v.saveAttempt(ctx, &Answer{Outcome: StillFails, Run: failed}))
+	saved, err := runs.ReadSummary(v.Out)
+	require.NoError(t, err)
+	require.Equal(t, checker.FAIL, saved.Verdict)
+}
+
+// stoppedBuild finishes no run before its context ends.
+type stoppedBuild struct{ runs.Executor }
+
+func (stoppedBuild) Run(ctx context.Context, _ runs.Config) (*runs.Summary, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
 func TestSymptomIsTheSameOnlyWithItsRateAndTrigger(t *testing.T) {
 	t.Parallel()
 	after := func(p report.Precursor) string {

@@ -40,6 +40,8 @@ type Question struct {
 	// Budget is the cost up to which the variations and the fresh search, together, exceed their
 	// minimum. The attempts of the timeline do so up to twice that cost.
 	Budget time.Duration
+	// SearchBudget, if not 0, replaces freshCostMax.
+	SearchBudget time.Duration
 	// PrecedesSearch is set for a regression test before a search. That search replaces the setup check,
 	// the delayed variations and the fresh search, unless the attempts leave a check or a request untested.
 	PrecedesSearch bool
@@ -259,6 +261,9 @@ func (v *verification) saveAttempt(ctx context.Context, a *Answer) error {
 		return errors.Join(runs.RemoveRun(v.Out), os.MkdirAll(v.Out, 0o755), v.Runner.Record(c, a.Run))
 	}
 	again, err := v.Runner.Run(ctx, c)
+	if err != nil && ctx.Err() != nil { // the answer stands, and a replay of its run can supply the other files
+		return errors.Join(os.MkdirAll(v.Out, 0o755), v.Runner.Record(c, a.Run))
+	}
 	if err != nil {
 		return err
 	}

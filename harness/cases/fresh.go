@@ -1,6 +1,7 @@
 package cases
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -133,7 +134,7 @@ func (v *verification) freshRunsNeeded() int {
 	switch {
 	case v.Search == Search{} || v.PrecedesSearch:
 		return 0
-	case v.fresh.spent >= freshCostMax:
+	case v.fresh.spent >= cmp.Or(v.SearchBudget, freshCostMax):
 		return freshRunsMin
 	}
 	return max(freshRunsMin, searchFactor*v.Search.RunsToFind)

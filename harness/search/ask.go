@@ -23,8 +23,12 @@ import (
 // once, whereas a server needs more runs until a client does.
 const (
 	answerBudget       = 4 * time.Second
-	serverAnswerBudget = 30 * time.Second
+	serverAnswerBudget = 20 * time.Second
 )
+
+// serverSearchBudget is cases.Question.SearchBudget for a simulated server. A whole answer should cost about two
+// processor minutes, and three times the original search would often exceed that alone.
+const serverSearchBudget = 20 * time.Second
 
 // tester returns the tester of cases on the build under test.
 func (vf verifier) tester() cases.Tester {
@@ -54,7 +58,7 @@ func (vf verifier) answer(ctx context.Context, question cases.Question) (a cases
 	question.Progress = vf.progressFile(c)
 	question.Budget = answerBudget
 	if vf.SimulatesProcesses {
-		question.Budget = serverAnswerBudget
+		question.Budget, question.SearchBudget = serverAnswerBudget, serverSearchBudget
 	}
 	if vf.ReplayPath != "" && vf.RepeatGiven {
 		question.AttemptsMax = vf.Repetitions
