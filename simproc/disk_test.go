@@ -37,6 +37,7 @@ func TestPowerLoss(t *testing.T) {
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./testdata/files", Out: program}))
 	for name, check := range map[string]func(*testing.T, string){
 		"stopped":         checkPausedPowerLoss,
+		"total":           checkTotalLoss,
 		"traps":           checkTraps,
 		"delays":          checkDelays,
 		"visits":          checkVisits,
@@ -235,6 +236,19 @@ func runHungProcess(t *testing.T, program string) (ended, printed string) {
 	var out bytes.Buffer
 	require.NoError(t, n.Start(Command{Path: program, Args: []string{"spin"}, Output: &out}))
 	return n.ExitStatus(), out.String()
+}
+
+// checkTotalLoss checks that world.DiskFault.LosesAll leaves nothing of an unsynced file.
+func checkTotalLoss(t *testing.T, program string) {
+	t.Helper()
+	for seed := range uint64(8) {
+		n := newNode(t, seed)
+		runScripts(t, n, program, []string{"open f; write f new"})
+		n.SetDisk(world.DiskFault{LosesAll: true})
+		require.NoError(t, n.w.Run(time.Millisecond))
+		require.Positive(t, n.CutPower())
+		require.NoFileExists(t, filepath.Join(n.Dir(), "f"))
+	}
 }
 
 // checkPausedPowerLoss checks that a paused process makes no progress when its power is cut.

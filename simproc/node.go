@@ -350,6 +350,7 @@ func diskFlags(n *Node) (all byte) {
 	d := n.disk
 	for i, active := range []bool{
 		d.Stalls, d.Fails, d.OutOfSpace(), d.Unreadable, d.NoDescriptors, d.KeepsFailing, n.w.cfg.StrictDisks,
+		d.LosesAll,
 	} {
 		if active {
 			all |= 1 << i

@@ -45,6 +45,9 @@ type DiskFault struct {
 	// NoDescriptors makes the opening of a file fail with EMFILE, as in a process whose connections have
 	// used up its descriptors.
 	NoDescriptors bool
+	// LosesAll makes a power loss revert every unsynced change, instead of a random part. The simulated
+	// world ignores it.
+	LosesAll bool
 }
 
 // CausesErrors reports whether calls may fail, as opposed to being delayed.
@@ -68,6 +71,7 @@ func (f DiskFault) With(o DiskFault) DiskFault {
 	f.Low = f.Low || o.Low
 	f.Unreadable = f.Unreadable || o.Unreadable
 	f.NoDescriptors = f.NoDescriptors || o.NoDescriptors
+	f.LosesAll = f.LosesAll || o.LosesAll
 	return f
 }
 

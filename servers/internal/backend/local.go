@@ -256,7 +256,7 @@ func (b *Local) CutPower(p Program, f world.DiskFault, acked func() time.Time) {
 	}
 	if b.disk != nil {
 		b.disk.CutPower()
-		if rand.IntN(2) == 0 {
+		if rand.IntN(2) == 0 && !f.LosesAll {
 			b.disk.KeepPart()
 		}
 	}

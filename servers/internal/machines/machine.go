@@ -312,10 +312,11 @@ func (m *Machine) killLocked() error {
 }
 
 // cutPower freezes the node so that none of its further writes reach the disk. acked is that of
-// Backend.CutPower.
-func (m *Machine) cutPower(acked func() time.Time) {
+// Backend.CutPower, and losesAll that of world.DiskFault.
+func (m *Machine) cutPower(acked func() time.Time, losesAll bool) {
 	m.mu.Lock()
 	p, fault := m.runningProgram(), m.diskFault
+	fault.LosesAll = losesAll
 	if p != nil {
 		m.run.killed.Store(true) // a simulated process ends as soon as its power is cut
 	}

@@ -129,7 +129,7 @@ func TestKilledNodeHasNotExited(t *testing.T) {
 	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
 	m.backend = powerCutBackend{m.backend}
 	require.NoError(t, m.Start())
-	m.cutPower(nil)
+	m.cutPower(nil /* acked */, false /* losesAll */)
 	<-m.run.exited
 	_, err := m.settle()
 	require.NoError(t, err)

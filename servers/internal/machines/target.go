@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"syscall"
@@ -158,9 +159,11 @@ func (s *processes) Blackout(ids []world.NodeID, atOnce bool) (sum target.LostWr
 	if atOnce {
 		acked = nil
 	}
+	// An acknowledged write is lost only if a majority loses it, which separate choices seldom achieve.
+	losesAll := len(ids) > 1 && !atOnce && rand.IntN(2) == 0
 	var all sync.WaitGroup
 	for _, id := range ids {
-		all.Go(func() { s.cluster.node(id).cutPower(acked) })
+		all.Go(func() { s.cluster.node(id).cutPower(acked, losesAll) })
 	}
 	all.Wait()
 	sum.Delay = time.Since(called)

@@ -21,6 +21,7 @@ const (
 	simOpensFail
 	simSyncsKeepFailing // simSyncFails remains set
 	simStrict           // see simproc.Config.StrictDisks
+	simLosesAll         // at a power loss
 )
 
 // simCountAffected reports to the scheduler that the disk's fault has delayed or failed a call.

@@ -35,7 +35,7 @@ func simCrash() {
 	}
 	simCollectStores()
 	var paths, unforgivenPaths []byte
-	all := simDraw()%simTotalLossOdds == 0
+	all := simDraw()%simTotalLossOdds == 0 || simDisk.faults&simLosesAll != 0
 	lost, journal := simLoseNames(all)
 	for _, f := range simWritten {
 		if simHasLinkOutside || simIsOpenOutside(f.fd) {
