@@ -176,6 +176,19 @@ func TestShrunkPlanIsTriedWithTheOriginalLoad(t *testing.T) {
 	require.Equal(t, time.Second, starts[1].Duration)
 }
 
+func TestFailedStepIsTriedAlone(t *testing.T) {
+	t.Parallel()
+	s := auditedRun(runs.Config{}.WithDefaults())
+	s.Schedule = "+1s for 1s kill all\nthen leader-rotation seed(1)\nthen power-loss seed(2)\n"
+	s.Stages = []runs.Stage{{Name: "leader-rotation", Step: 1, StartS: 2}, {Name: "power-loss", Step: 2, StartS: 4}}
+	s.FailedIn = &s.Stages[1]
+	lose(s)
+	starts, err := startingTimelines(s, s)
+	require.NoError(t, err)
+	require.Equal(t, "then power-loss seed(2)\n", starts[1].Plan.String())
+	require.Less(t, starts[1].Duration, time.Second)
+}
+
 func TestSomeRunsContinueAfterTheStageOfTheFailure(t *testing.T) {
 	t.Parallel()
 	var lastStages []string

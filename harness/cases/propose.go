@@ -64,6 +64,13 @@ func startingTimelines(original, small *runs.Summary) ([]Timeline, error) {
 		return nil, err
 	}
 	all := []Timeline{smallest}
+	// A step begins on a healed system. Shrinking keeps what precedes it if a single attempt without that passes.
+	if steps := smallest.Plan.Steps; small.FailedIn != nil && small.FailedIn.Step > 0 && len(steps) > 0 {
+		alone := smallest
+		alone.Plan = nemesis.Plan{Steps: steps[len(steps)-1:]}
+		alone.Script, alone.Duration = nil, min(alone.Duration, caseTail)
+		all = append(all, alone)
+	}
 	if smallest.Script != nil && len(smallest.Times()) > 0 {
 		generated := smallest
 		generated.Script = nil

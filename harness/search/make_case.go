@@ -13,7 +13,6 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness/cases"
 	"ordeal/harness/runs"
-	"ordeal/internal/phrase"
 )
 
 const (
@@ -265,8 +264,8 @@ func (vf verifier) makeAndSaveCase(
 		return nil, err
 	}
 	if c.Rate.Failures == 0 {
-		err := fmt.Errorf("%w, because the failure did not recur in %s with other timings",
-			errNoCase, phrase.Plural(c.Rate.Attempts, "attempt"))
+		err := fmt.Errorf("%w, because the failure did not recur in %v of attempts with other timings",
+			errNoCase, spent.Round(time.Second))
 		return nil, errors.Join(err, noteFruitlessEffort(original.RunDir, budget))
 	}
 	vf.makePortable(c)
