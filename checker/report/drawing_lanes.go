@@ -44,7 +44,7 @@ func (il *illustrator) roles() []Role {
 	var roles []Role
 	failed := il.v.Objects()
 	if len(failed.Keys) > 0 {
-		roles = il.d.RolesOfKey(failed.Keys[0])
+		roles = il.d.rolesOfKeys(failed.Keys)
 	}
 	switch {
 	case len(roles) > 0:
@@ -63,6 +63,21 @@ func (il *illustrator) roles() []Role {
 	}
 	roles = append(roles, inRegion(CoordinatorGroup)...)
 	return xslices.Filter(roles, func(r Role) bool { return r.From <= shown.to && shown.from <= r.To })
+}
+
+// rolesOfKeys returns the roles for some keys, sorted by their start. If the keys differ in them, it omits the
+// followers, because a lane would call a node a follower while it serves another key.
+func (d *Data) rolesOfKeys(keys []string) []Role {
+	each := xslices.Map(head(keys, stepsMax), d.RolesOfKey)
+	differs := func(roles []Role) bool {
+		return !slices.EqualFunc(roles, each[0], func(a, b Role) bool { return a.Region == b.Region })
+	}
+	if !slices.ContainsFunc(each, differs) {
+		return each[0]
+	}
+	leaders := xslices.Filter(slices.Concat(each...), func(r Role) bool { return r.Kind == Leading || r.Kind == Deposed })
+	sortRoles(leaders)
+	return leaders
 }
 
 // chooseNodes returns the nodes that matter most, in the order of their IDs.

@@ -67,3 +67,16 @@ func TestSplitDeposesALeaderOnlyForTheKeysThatMove(t *testing.T) {
 	require.Equal(t, []string{"s1 leader 1-99"}, formatRoles(d.RolesOfKey("a")))
 	require.Equal(t, []string{"s1 leader 1-2", "s1 deposed leader 2-99", "s2 leader 2-99"}, formatRoles(d.RolesOfKey("z")))
 }
+
+func TestKeysOfSeveralRegionsHaveOnlyLeaders(t *testing.T) {
+	t.Parallel()
+	var log RoleLog
+	left, right := world.KeyRange{End: "m"}, world.KeyRange{Start: "m"}
+	log.Set(roleTime(1), Role{Region: 1, Node: 1, Kind: Leading, Keys: left})
+	log.Set(roleTime(2), Role{Region: 1, Node: 2, Kind: Following, Keys: left})
+	log.Set(roleTime(3), Role{Region: 2, Node: 2, Kind: Leading, Keys: right})
+	d := Data{RegionHistory: RegionHistory{Roles: log.Roles()}}
+	d.ReconcileRoles()
+	require.Equal(t, []string{"s1 leader 1-99", "s2 follower 2-99"}, formatRoles(d.rolesOfKeys([]string{"a", "b"})))
+	require.Equal(t, []string{"s1 leader 1-99", "s2 leader 3-99"}, formatRoles(d.rolesOfKeys([]string{"a", "z"})))
+}

@@ -287,7 +287,9 @@ func (p *failurePath) requestCauses() []cause {
 	var all, onOtherKeys []cause
 	for _, request := range p.d.Requests {
 		during := timeRange{from: request.Sent, to: request.Returned}
-		isListed := func(s reportStep) bool { return s.client == request.Client && s.from == request.Sent }
+		isListed := func(s reportStep) bool { // an operation may begin a little after its request
+			return s.client == request.Client && (s.from == request.Sent || (request.Sent < s.from && s.from < request.Returned))
+		}
 		if request.Sent > p.end || request.Involved || slices.ContainsFunc(p.steps, isListed) {
 			continue
 		}

@@ -282,6 +282,16 @@ func TestWrongCallOfACheckStaysReadable(t *testing.T) {
 	}, d.StepLines(80))
 }
 
+func TestRequestOfAWitnessIsOneStep(t *testing.T) {
+	t.Parallel()
+	scan := checker.Op{Kind: checker.Scan, Invoke: at(1001), Return: at(1010), Outcome: checker.Ok}
+	d := &Data{Violations: []checker.Violation{{Check: "torn", At: at(1010), Witnesses: []checker.Op{scan}}}}
+	d.Requests = []Request{{Client: scan.ClientName(), Sent: at(1000), Returned: at(1010), Text: "scan"}}
+	d.Shrinking = &Shrinking{}
+	require.True(t, d.isShrunk())
+	require.Len(t, d.StepLines(100), 2, "the scan and the failure")
+}
+
 func TestOldFailureOfADiskExplainsItsNode(t *testing.T) {
 	t.Parallel()
 	fault := func(text string, atS float64, i world.Impairment) world.FaultRecord {
