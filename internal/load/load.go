@@ -1,4 +1,4 @@
-// Package load generates the load of all benchmarks: `ordeal ctl bench`, tools/bench and realsize.
+// Package load generates the load of all benchmarks: `ordeal ctl bench`, versus and realsize.
 // They share it so that their figures can be compared.
 package load
 

@@ -9,7 +9,7 @@ import (
 	"ordeal/internal/load"
 )
 
-// regions is the number of parts of a data set. In a transactional store, each is a region.
+// regions is the number of parts of a data set that the calls distinguish.
 const regions = 3
 
 // dataSet describes the contents of a cluster. All calls write the value that a key already has, so
@@ -20,11 +20,14 @@ type dataSet struct {
 	valueBytes int
 	// isTransactional selects the store's API.
 	isTransactional bool
+	// regions, unless it is 0, is the number of equal regions into which the keys are split at first.
+	regions int
 }
 
 var (
 	small         = &dataSet{name: "256 B", keys: 96_000, valueBytes: 256}
-	transactional = &dataSet{name: "256 B", keys: 96_000, valueBytes: 256, isTransactional: true}
+	transactional = &dataSet{name: "256 B", keys: 96_000, valueBytes: 256, isTransactional: true, regions: regions}
+	manyRegions   = &dataSet{name: "256 B in 48 regions", keys: 24_000, valueBytes: 256, regions: 48}
 	medium        = &dataSet{name: "4 KiB", keys: 6_000, valueBytes: 4 << 10}
 	large         = &dataSet{name: "500 KB", keys: 60, valueBytes: 500_000}
 	// uncached has ten times the 32 MiB of a store's block cache.
@@ -34,8 +37,11 @@ var (
 // regionKeys returns the number of keys in each region.
 func (d *dataSet) regionKeys() int { return d.keys / regions }
 
+// keyPrefix precedes the index of a key.
+const keyPrefix = "key-"
+
 // key returns the key with an index. Keys sort as their indexes do.
-func key(i int) []byte { return fmt.Appendf(make([]byte, 0, 16), "key-%012d", i) }
+func key(i int) []byte { return fmt.Appendf(make([]byte, 0, 16), keyPrefix+"%012d", i) }
 
 // randomBytes holds all values. It is much longer than a block, so the values cannot be compressed.
 var randomBytes = sync.OnceValue(func() []byte {

@@ -26,8 +26,8 @@ type figure struct {
 
 // compareLifecycles measures the lifecycle of each system once.
 func compareLifecycles(ctx context.Context, o options, systems pair[system]) (figures pair[[]figure], err error) {
-	for i, newCluster := range systems {
-		l := &lifecycle{options: o, name: systemNames[i], newCluster: newCluster}
+	for i := range systems {
+		l := &lifecycle{options: o, system: systems[i]}
 		l.dir = filepath.Join(o.dir, lifecycleName)
 		err := l.run(ctx)
 		figures[i] = l.figures
@@ -41,9 +41,8 @@ func compareLifecycles(ctx context.Context, o options, systems pair[system]) (fi
 // lifecycle takes a system from its first start to a restore.
 type lifecycle struct {
 	options
-	name       string
-	newCluster system
-	figures    []figure
+	system
+	figures []figure
 	// err is the first error. Later steps do nothing.
 	err error
 }

@@ -1,5 +1,5 @@
 // Command versus compares the store with etcd on every kind of call, and on starts, failovers and
-// backups. Both run as real processes with their default settings. ../README.md describes the method.
+// backups, and with Dragonboat on writes to many groups. ../README.md describes the method.
 package main
 
 import (
@@ -51,7 +51,7 @@ func main() {
 	}
 }
 
-// run prints a table of the rates and one of the lifecycle. Progress goes to standard error.
+// run prints the tables of the rates and one of the lifecycle. Progress goes to standard error.
 func run(ctx context.Context, o options) (err error) {
 	if flag.NArg() > 0 {
 		return fmt.Errorf("unexpected arguments %q; see -help", flag.Args())
@@ -60,20 +60,31 @@ func run(ctx context.Context, o options) (err error) {
 		return errors.New("-pairs and -window must be positive")
 	}
 	rows, hasLifecycle := selectRows(o.run), o.run.MatchString(lifecycleName)
-	if len(rows) == 0 && !hasLifecycle {
+	hasEtcd, hasDragonboat := len(rows) > 0 || hasLifecycle, o.run.MatchString(dragonboatRow.String())
+	if !hasEtcd && !hasDragonboat {
 		return fmt.Errorf("-run=%s selects no row", o.run)
 	}
 	if o.dir, err = os.MkdirTemp(o.dir, "ordeal-versus-"); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
-	systems, err := buildSystems(o)
+	store, err := storeSystem(o)
+	if err == nil && hasDragonboat {
+		var rates []rateResult
+		rates, err = compareRates(ctx, o, pair[system]{store, dragonboatSystem}, []row{dragonboatRow})
+		printRates(os.Stdout, dragonboatSystem.name, rates)
+	}
+	if err != nil || !hasEtcd {
+		return err
+	}
+	etcd, err := etcdSystem()
 	if err != nil {
 		return err
 	}
 
+	systems := pair[system]{store, etcd}
 	rates, err := compareRates(ctx, o, systems, rows)
-	printRates(os.Stdout, rates)
+	printRates(os.Stdout, etcd.name, rates)
 	if err != nil || !hasLifecycle {
 		return err
 	}

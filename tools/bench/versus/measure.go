@@ -47,14 +47,14 @@ func compareRates(ctx context.Context, o options, systems pair[system], rows []r
 func compareOnData(ctx context.Context, o options, systems pair[system], rows []row) (results []rateResult, _ error) {
 	data := rows[0].data
 	var clusters pair[cluster]
-	for i, newCluster := range systems {
-		progress("%s: writing %d keys", systemNames[i], data.keys)
-		dir := filepath.Join(o.dir, systemNames[i]+"-data")
+	for i := range systems {
+		progress("%s: writing %d keys", systems[i].name, data.keys)
+		dir := filepath.Join(o.dir, systems[i].name+"-data")
 		defer os.RemoveAll(dir)
-		clusters[i] = newCluster(dir, data)
+		clusters[i] = systems[i].newCluster(dir, data)
 		defer clusters[i].kill()
 		if err := startFilled(ctx, clusters[i], data); err != nil {
-			return nil, fmt.Errorf("%s: %w", systemNames[i], err)
+			return nil, fmt.Errorf("%s: %w", systems[i].name, err)
 		}
 	}
 	for _, r := range rows {
@@ -66,7 +66,7 @@ func compareOnData(ctx context.Context, o options, systems pair[system], rows []
 				}
 				s, err := measure(ctx, o, c, r, uint64(n))
 				if err != nil {
-					return results, fmt.Errorf("%s: %v: %w", systemNames[i], r, err)
+					return results, fmt.Errorf("%s: %v: %w", systems[i].name, r, err)
 				}
 				result.samples[i] = append(result.samples[i], s)
 			}

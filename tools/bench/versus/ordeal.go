@@ -49,11 +49,11 @@ func (c *ordealCluster) ctl(args ...string) error {
 	return execute("", c.program, append([]string{"ctl", "-data=" + c.dir}, args...)...)
 }
 
-// prepare waits for all replicas. It splits only the keys of transactions, and leaves all else to PD.
+// prepare waits for all replicas. It makes the regions of the data set, and leaves all else to PD.
 func (c *ordealCluster) prepare(ctx context.Context) error {
 	err := c.running.Ready(ctx)
-	for i := 1; i < regions && c.data.isTransactional && err == nil; i++ {
-		err = c.ctl("split", string(key(i*c.data.regionKeys())))
+	for i := 1; i < c.data.regions && err == nil; i++ {
+		err = c.ctl("split", string(key(i*c.data.keys/c.data.regions)))
 	}
 	return err
 }

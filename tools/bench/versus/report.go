@@ -15,7 +15,7 @@ func median(values []float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// ratio returns the median over the pairs of the store's rate divided by etcd's.
+// ratio returns the median over the pairs of the store's rate divided by its peer's.
 func (r rateResult) ratio() float64 {
 	var ratios []float64
 	for i, ours := range r.samples[0] {
@@ -30,11 +30,11 @@ func (r rateResult) medians(of func(sample) float64) pair[float64] {
 }
 
 // printRates prints a table in Markdown, and the geometric mean of its ratios.
-func printRates(w io.Writer, results []rateResult) {
+func printRates(w io.Writer, peer string, results []rateResult) {
 	if len(results) == 0 {
 		return
 	}
-	fmt.Fprintln(w, "| call | clients | data | store, per s | etcd, per s | ratio | CPU µs per call: store, etcd |")
+	fmt.Fprintf(w, "| call | clients | data | store, per s | %s, per s | ratio | CPU µs per call: store, %[1]s |\n", peer)
 	fmt.Fprintln(w, "|-|-:|-|-:|-:|-:|-:|")
 	logarithms := 0.0
 	for _, r := range results {

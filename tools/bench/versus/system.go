@@ -11,13 +11,15 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// system returns a stopped cluster that keeps its data in dir, and is suitable for the data set.
-type system func(dir string, data *dataSet) cluster
+// system is the store, or a peer with which it is compared.
+type system struct {
+	name string
+	// newCluster returns a stopped cluster that keeps its data in dir, and is suitable for the data set.
+	newCluster func(dir string, data *dataSet) cluster
+}
 
-// pair holds a value for each system: first for Ordeal, and then for etcd.
+// pair holds a value for each system: first for the store, and then for its peer.
 type pair[T any] [2]T
-
-var systemNames = pair[string]{"Ordeal", "etcd"}
 
 // cluster consists of three replicas, each in a process of its own.
 type cluster interface {
@@ -54,22 +56,27 @@ type client interface {
 	update(ctx context.Context, keys [][]byte, change func([][]byte) [][]byte, retry func() bool) error
 }
 
-// buildSystems builds the executables of both systems.
-func buildSystems(o options) (systems pair[system], err error) {
+// storeSystem returns the store, whose executable it builds unless the options name one.
+func storeSystem(o options) (_ system, err error) {
 	if o.ordeal == "" {
 		o.ordeal = filepath.Join(o.dir, "ordeal")
-		if err := execute("../../..", "go", "build", "-o", o.ordeal, "./cmd/ordeal"); err != nil {
-			return systems, err
-		}
+		err = execute("../../..", "go", "build", "-o", o.ordeal, "./cmd/ordeal")
 	}
-	bin, err := buildEtcd()
-	return pair[system]{
-		func(dir string, data *dataSet) cluster {
-			return &ordealCluster{program: o.ordeal, dir: dir, data: data}
-		},
-		func(dir string, _ *dataSet) cluster { return &etcdCluster{bin: bin, dir: dir} },
-	}, err
+	return system{name: "Ordeal", newCluster: func(dir string, data *dataSet) cluster {
+		return &ordealCluster{program: o.ordeal, dir: dir, data: data}
+	}}, err
 }
+
+// etcdSystem builds and returns etcd.
+func etcdSystem() (system, error) {
+	bin, err := buildEtcd()
+	newCluster := func(dir string, _ *dataSet) cluster { return &etcdCluster{bin: bin, dir: dir} }
+	return system{name: "etcd", newCluster: newCluster}, err
+}
+
+var dragonboatSystem = system{name: "Dragonboat", newCluster: func(dir string, data *dataSet) cluster {
+	return &dragonboatCluster{dir: dir, data: data}
+}}
 
 // execute runs a command in a directory. Its output is part of the error.
 func execute(dir, program string, args ...string) error {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -88,7 +87,7 @@ func (m *diskMap) indexKey() []byte {
 }
 
 // dataKey returns the database key for a client's key. It needs no shard ID, because the keys of
-// different regions are distinct; see regionKey.
+// different regions are distinct.
 func (m *diskMap) dataKey(key []byte) []byte {
 	prefixed := make([]byte, 0, 1+len(key))
 	prefixed = append(prefixed, dataPrefix)
@@ -129,21 +128,8 @@ func (m *diskMap) Update(entries []statemachine.Entry) ([]statemachine.Entry, er
 	return entries, err
 }
 
-// Lookup returns a copy of the value of a key. An absent key is an error, since the benchmarks read
-// only preloaded keys.
-func (m *diskMap) Lookup(query any) (any, error) {
-	key, ok := query.([]byte)
-	if !ok {
-		return nil, fmt.Errorf("unsupported query type %T", query)
-	}
-	v, closer, err := m.db.Get(m.dataKey(key))
-	if err != nil {
-		return nil, err
-	}
-	value := bytes.Clone(v) // v is valid only until closer is closed
-	err = closer.Close()
-	return value, err
-}
+// Lookup returns an error, because only writes are measured.
+func (m *diskMap) Lookup(any) (any, error) { return nil, errors.ErrUnsupported }
 
 // Sync makes all earlier updates durable by syncing an empty record of the write-ahead log.
 func (m *diskMap) Sync() error { return m.db.LogData(nil, pebble.Sync) }
