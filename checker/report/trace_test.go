@@ -122,6 +122,10 @@ func (tr trace) refuteRequest(r report.DrawnRequest) string {
 		first = r.Via
 	}
 	calls := link(report.Clients, first)
+	if r.IsUnknown && r.Value != "" { // the call may reach its node after the client has given up
+		isLate := func(m report.Message) bool { return m.To == first && m.Mentions(r.Key) && m.Mentions(r.Value) }
+		calls = append(calls, xslices.Filter(tr.from(report.Clients, r.Returned, report.Open), isLate)...)
+	}
 	isFinal := func(m report.Message) bool {
 		return m.Arrived <= r.Returned && !strings.HasPrefix(m.Text, "307") && !strings.Contains(m.Text, "not_leader")
 	}
@@ -151,7 +155,7 @@ func (tr trace) refuteRole(r report.Role, node string) trace {
 	return xslices.Filter(tr, func(m report.Message) bool {
 		isOwn := m.From == node && r.From < m.Sent && m.Sent < r.To
 		if m.About == "/leader" {
-			return isOwn && m.Arrived != 0 && r.From <= m.Arrived && m.Arrived < r.To && strings.HasPrefix(m.Text, "200") != leads
+			return isOwn && m.Arrived != 0 && r.From <= m.Arrived && m.Arrived.Add(turnMax) < r.To && strings.HasPrefix(m.Text, "200") != leads
 		}
 		var kind string
 		var term uint64

@@ -190,14 +190,15 @@ func (c *candidate) isAnnounced() bool { return time.Since(c.announcedAt) < lead
 
 // poll polls a node, and returns the time until its next poll.
 func (l *leaderTracker) poll(c *candidate) time.Duration {
-	var claims, responds bool
+	var claims, responds, hasTimedOut bool
 	var term uint64
-	if c.IsUp() {
+	if began := time.Now(); c.IsUp() {
 		leads, err := QueryNode(func(ctx context.Context, n *servers.Node) (bool, error) {
 			return l.leads(live.WithTerm(ctx, &term), n)
 		}, c.Node)
 		claims = leads && err == nil
 		responds = err == nil || errors.Is(err, servers.ErrNotLeader)
+		hasTimedOut = time.Since(began) >= queryTimeout
 	}
 	isUp := c.IsUp()
 
@@ -215,9 +216,14 @@ func (l *leaderTracker) poll(c *candidate) time.Duration {
 		l.claims++
 		c.claim, c.announcedAt, l.logsElections = l.claims, time.Time{}, wasAnnounced
 		l.undisputed = role.Node
-		role.Kind, role.Term, c.term = report.Leading, term, term
+		c.term = term
+		fallthrough
+	case claims:
+		role.Kind, role.Term = report.Leading, term
 		l.roles.Set(l.now(), role)
-	case responds && !claims:
+	case !responds && !c.paused.Load(): // only a paused node is known to keep its role
+		l.roles.EndNode(l.now(), role.Node)
+	case responds:
 		c.claim = 0
 		if !c.isAnnounced() {
 			c.announcedAt = time.Time{}
@@ -230,6 +236,8 @@ func (l *leaderTracker) poll(c *candidate) time.Duration {
 	}
 
 	switch {
+	case hasTimedOut: // a poll should be waiting when the node continues, or its old role would last too long
+		return time.Millisecond
 	case c.isAnnounced():
 		return leaderWaitInterval
 	case l.logsElections && responds && !claims:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -71,6 +72,29 @@ func TestFollowersArePolledOftenWhileAnElectionIsUrgent(t *testing.T) {
 		s.links.Uncut(1, 3)
 		require.Equal(t, leaderPollInterval, l.poll(l.candidates[1]), "no election is due")
 	})
+}
+
+func TestRoleOfASilentNodeIsUnknownUnlessItIsPaused(t *testing.T) {
+	t.Parallel()
+	for isPaused, spans := range map[bool]int{false: 2, true: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			s := startInMemory(t, new(fake.Counter))
+			l := newLeaderTracker(nil /* leads */, s.nodes, fake.Clock())
+			for _, isSilent := range []bool{false, false, true, false} {
+				l.leads = func(ctx context.Context, _ *servers.Node) (bool, error) {
+					if isSilent {
+						<-ctx.Done()
+					}
+					return true, ctx.Err()
+				}
+				s.nodes[0].paused.Store(isPaused && isSilent)
+				pause := l.poll(l.candidates[0])
+				require.Equal(t, isSilent, pause < leaderWaitInterval, "a poll that has timed out is repeated at once")
+				time.Sleep(pause)
+			}
+			require.Len(t, l.roles.Roles(), spans)
+		})
+	}
 }
 
 func TestReportedTermsShowWhoIsDeposed(t *testing.T) {
