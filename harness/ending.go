@@ -158,25 +158,28 @@ func (p *player) cutPowerAndRead(step *StepRun) error {
 		actions = xslices.Filter([]int{lossWithAllWriters, lossWithOneWriter}, step.Performs)
 	}
 	for _, action := range actions {
-		if err := p.cutPowerDuringWrites(step, action); err != nil {
+		w := p.clients.startWriters(p.judge.outageMax(), action == lossWithOneWriter)
+		if err := p.cutPowerDuring(w, step, action); err != nil {
 			return err
+		}
+		if w.first == nil { // a lone writer would never be found
+			break
 		}
 	}
 	readErr := p.finalReads()
 	return firstConclusive(p.judge.probeQuietSystem(), readErr)
 }
 
-// cutPowerDuringWrites performs one action of that step. The clients write until the power fails, because only
-// recent writes can be unsynced. They use new keys, which overwrite no evidence.
-func (p *player) cutPowerDuringWrites(step *StepRun, action int) error {
-	stopWriters := p.clients.startWriters(p.judge.outageMax(), action == lossWithOneWriter)
+// cutPowerDuring performs one action of that step, and stops its writers. They write until the power fails, because
+// only recent writes can be unsynced.
+func (p *player) cutPowerDuring(w *writers, step *StepRun, action int) error {
 	err := step.Perform(func(proc world.Proc) string {
 		blackout := step.Injector().Inject(proc, action, catalog.Blackout())
-		p.env.Locked(stopWriters)
+		p.env.Locked(w.stop)
 		proc.Sleep(generate.BlackoutDuration)
 		return blackout.Skipped
 	})
-	stopWriters()
+	w.stop()
 	if err != nil {
 		return err
 	}
@@ -198,13 +201,21 @@ func firstConclusive(results ...error) error {
 // writerPause is the time between two writes of a client before the power loss.
 const writerPause = 50 * time.Millisecond
 
-// startWriters starts clients that write new keys until stop is called, and waits for at most limit
-// until each has tried its keys once. If isAlone is set, it also waits for a successful write, after which only
-// that client continues, with that key. A workload with leases has no writers, because their holders would block
-// the final reads.
-func (cl *clients) startWriters(limit time.Duration, isAlone bool) (stop func()) {
-	stopping, inFirstRound := false, 0
-	var lone *workloads.Ctx
+// writers is the state of the clients that write before a power loss.
+type writers struct {
+	// first is the client of the first successful write, or nil.
+	first    *workloads.Ctx
+	stopping bool
+}
+
+func (w *writers) stop() { w.stopping = true }
+
+// startWriters starts clients that write new keys, which overwrite no evidence, and waits for at most limit until
+// each has tried its keys once. If isAlone is set, it also waits for a successful write, after which only that
+// client continues, with that key. A workload with leases has no writers, because their holders would block the
+// final reads.
+func (cl *clients) startWriters(limit time.Duration, isAlone bool) *writers {
+	w, inFirstRound := new(writers), 0
 	cl.probeGeneration++
 	for _, t := range cl.record.traffic {
 		if t.Load.Lease > 0 || len(t.Load.ProbeKinds()) == 0 || cl.cfg.Unprobed {
@@ -215,17 +226,23 @@ func (cl *clients) startWriters(limit time.Duration, isAlone bool) (stop func())
 			own := workloads.Share(keys, i%len(keys), min(len(keys), cl.cfg.Clients))
 			inFirstRound++
 			cl.startClient(t, i, func(c *workloads.Ctx) {
+				var served string
 				writeAll := func() {
 					for _, key := range own {
 						probe := workloads.Probe{Kind: t.Load.ProbeKinds()[0], Key: key, Stays: true}
-						if t.Load.SendProbe(c, probe) == workloads.ProbeServed && isAlone && lone == nil {
-							lone, own = c, []string{key}
+						if t.Load.SendProbe(c, probe) == workloads.ProbeServed && w.first == nil {
+							w.first, served = c, key
 						}
 					}
 				}
 				writeAll()
 				inFirstRound--
-				for c.Proc.Sleep(writerPause); !stopping && (lone == nil || lone == c); c.Proc.Sleep(writerPause) {
+				for c.Proc.Sleep(writerPause); !w.stopping; c.Proc.Sleep(writerPause) {
+					if isAlone && w.first == c {
+						own = []string{served}
+					} else if isAlone && w.first != nil {
+						return
+					}
 					writeAll()
 				}
 			})
@@ -233,5 +250,5 @@ func (cl *clients) startWriters(limit time.Duration, isAlone bool) (stop func())
 	}
 	cl.probeGeneration++
 	cl.env.waitWhile(func() bool { return inFirstRound > 0 || (isAlone && cl.activeProcs > 1) }, limit)
-	return func() { stopping = true }
+	return w
 }

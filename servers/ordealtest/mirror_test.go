@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -42,8 +43,8 @@ func TestModuleWorksFromAGitMirror(t *testing.T) {
 	t.Setenv("GOFLAGS", "-modcacherw")
 	t.Setenv(BinVariable, "true")
 
-	const test = `package team
-import ("testing"; "ordeal/servers/ordealtest")
+	test := `package team
+import ("testing"; "` + reflect.TypeFor[series]().PkgPath() + `")
 func TestFaults(t *testing.T) { ordealtest.Run(t, "ordeal.yaml", 1) }`
 	require.NoError(t, os.WriteFile("team_test.go", []byte(test), 0o600))
 	run("go mod init team; " + string(edit) + "; go mod tidy")
