@@ -380,11 +380,14 @@ func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 		return r.Invoke > last.Return && !anyWriteBetween(sources, last, r)
 	})
 	followsMiss := func(w *Op) bool { return w.wrote() && w.Return > o.Invoke }
+	// Only one node has been asked, or a later write has hidden what the others had.
+	mayRemain := slices.ContainsFunc(dg.keyOps, followsMiss) ||
+		(o.Store != 0 && !slices.ContainsFunc(misses, func(r *Op) bool { return r.Store != o.Store }))
 	switch {
 	case (d.anomaly != anomaly.LostWrite && d.anomaly != anomaly.Resurrected) || dg.excludesLag:
 	case dg.newerStateSurvives(last, o):
 		d.anomaly, d.guarantee = anomaly.StaleRead, linearizability
-	case !o.wrote() && !slices.ContainsFunc(misses, (*Op).wrote) && slices.ContainsFunc(dg.keyOps, followsMiss):
+	case !o.wrote() && !slices.ContainsFunc(misses, (*Op).wrote) && mayRemain:
 		d = diagnoseLostOrStale(last, o, misses)
 	}
 	return d
