@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -103,10 +104,16 @@ func (f Family) AwaitStopped() {
 	}
 }
 
-// isStopped reports whether a signal or a tracer has stopped the main thread of a process.
+// isStopped reports whether a signal or a tracer has stopped all threads of a process.
 func isStopped(pid int) bool {
-	status, _ := os.ReadFile(ProcPath(pid, "status")) // empty if the process has exited
-	return strings.Contains(ProcField(status, "State:"), "stop")
+	threads, _ := filepath.Glob(ProcPath(pid, "task/*/status"))
+	for _, path := range threads {
+		status, err := os.ReadFile(path) // fails if the thread has exited
+		if err == nil && !strings.Contains(ProcField(status, "State:"), "stop") {
+			return false
+		}
+	}
+	return true
 }
 
 // End kills the family and returns once its ports and files are released. It cannot wait for that
