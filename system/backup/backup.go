@@ -98,7 +98,7 @@ func (j *Job) startOver(m Manifest) (Manifest, error) {
 	if err := m.write(j.Dir); err != nil {
 		return m, err
 	}
-	return m, removeFiles(j.Dir, dataSuffix)
+	return m, errors.Join(removeFiles(j.Dir, dataSuffix), removeFiles(j.Dir, linesSuffix))
 }
 
 // writeFiles writes the files that m lacks, and returns the updated manifest.
@@ -232,7 +232,7 @@ func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
 	if err != nil {
 		return err
 	}
-	m.Files = append(m.Files, f)
+	m.Version, m.Files = version, append(m.Files, f)
 	m.add(f.Total)
 	m.Next = next
 	if last {

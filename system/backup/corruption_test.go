@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -99,8 +100,8 @@ func TestCorruptBackupIsRejected(t *testing.T) {
 			want:    "is not a backup manifest",
 		},
 		"newer version": {
-			corrupt: change(manifestFile, replace(`"version": 3`, `"version": 4`)),
-			want:    "unsupported version 4",
+			corrupt: change(manifestFile, replace(`"version": 4`, `"version": 5`)),
+			want:    "unsupported version 5",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -113,15 +114,32 @@ func TestCorruptBackupIsRejected(t *testing.T) {
 	}
 }
 
+// TestStoredBackup reads a backup of format version 4, as the first build with that format wrote it.
+// TestStoredData in cmd/ordeal restores the earlier ones.
+func TestStoredBackup(t *testing.T) {
+	t.Parallel()
+	const dir = "testdata/v4"
+	m, err := Verify(dir)
+	require.NoError(t, err)
+	got := map[string]string{}
+	require.NoError(t, m.Files[0].read(dir, func(p pair) error {
+		got[string(p.Key)] = string(p.Value)
+		return nil
+	}))
+	require.Equal(t, map[string]string{"a": "1", "empty": "", "long": strings.Repeat("x", 300)}, got)
+}
+
 // FuzzPairs checks that any input yields either an error or pairs that a store accepts, and that
 // the pairs survive a round trip.
 func FuzzPairs(f *testing.F) {
-	f.Add([]byte(`{"key":"YQ==","value":"MQ=="}` + "\n"))
-	f.Add([]byte(`{"key":"YQ==","value":null} {}`))
-	f.Fuzz(func(t *testing.T, text []byte) {
+	f.Add([]byte(`{"key":"YQ==","value":"MQ=="}`+"\n"), true)
+	f.Add([]byte(`{"key":"YQ==","value":null} {}`), true)
+	f.Add([]byte("\x00\x00\x00\x01\x00\x00\x00\x02a12"), false)
+	f.Add([]byte("\xff\xff\xff\xff\x00\x00\x00\x02a"), false)
+	f.Fuzz(func(t *testing.T, text []byte, hasLines bool) {
 		var pairs []*kvrpcpb.KvPair
-		got, err := readPairs(bytes.NewReader(text), func(p pair) error {
-			pairs = append(pairs, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
+		got, err := readPairs(bytes.NewReader(text), hasLines, func(p pair) error {
+			pairs = append(pairs, &kvrpcpb.KvPair{Key: bytes.Clone(p.Key), Value: bytes.Clone(p.Value)})
 			return nil
 		})
 		if err != nil || len(pairs) == 0 {

@@ -1,8 +1,9 @@
 // Package backup backs up a key range to a directory and restores it into a cluster.
 //
-// A backup consists of a manifest and data files. Each data file is zstd-compressed JSON Lines with
-// one base64-encoded key-value pair per line; `zstd -dc 000001.jsonl.zst` prints it. The files are
-// in key order, and the manifest records the pair count and SHA-256 of each.
+// A backup consists of a manifest and data files. Each data file is a zstd-compressed sequence of records:
+// the lengths of a key and of its value in four big-endian bytes each, then the key and the value. Before
+// version 4, a record was a line of JSON with both in base64. The files are in key order, and the manifest
+// records the pair count and SHA-256 of each.
 //
 // # Backup consistency
 //

@@ -18,7 +18,7 @@ func ValueIn(t *testing.T, dir string, key []byte) (value []byte) {
 	for _, f := range m.Files {
 		require.NoError(t, f.read(dir, func(p pair) error {
 			if bytes.Equal(p.Key, key) {
-				value = p.Value
+				value = bytes.Clone(p.Value)
 			}
 			return nil
 		}))

@@ -3,7 +3,7 @@ package backup
 import (
 	"bufio"
 	"crypto/sha256"
-	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -20,16 +21,19 @@ import (
 )
 
 const (
-	// lineBytesMax is the maximum length of a line in a data file. The longest key and value take
-	// 1.4 MiB in base64.
-	lineBytesMax = 2 << 20
+	// recordBytesMax is the maximum length of a record. The longest key and value take 1.4 MiB in base64.
+	recordBytesMax = 2 << 20
+	// lengthBytes is the size of each of the two lengths in a record.
+	lengthBytes = 4
+	// codecWorkers lets the work on a file overlap with the calls to the cluster.
+	codecWorkers = 2
 	// windowBytesMax limits the zstd window size, and thus the reader's memory use.
 	windowBytesMax = 8 << 20
 	// fileBufferSize is the size in bytes of the buffer for reading a compressed file.
 	fileBufferSize = 256 << 10
 )
 
-// pair is one line of a data file. JSON encodes the key and the value in base64.
+// pair is one record of a data file. The tags are those of the files before version 4.
 type pair struct {
 	Key   []byte `json:"key"`
 	Value []byte `json:"value"`
@@ -49,8 +53,8 @@ type fileWriter struct {
 	sum hash.Hash
 	// compressor writes to both f and sum.
 	compressor *zstd.Encoder
-	// line is a buffer that is reused for each pair.
-	line []byte
+	// prefix is a buffer for the bytes that precede a value.
+	prefix []byte
 }
 
 // newFileWriter creates the data file with the given index, counting from 0. The caller must call
@@ -64,21 +68,21 @@ func newFileWriter(dir string, number int) (*fileWriter, error) {
 	}
 	w.compressor, err = zstd.NewWriter(io.MultiWriter(w.f, w.sum),
 		zstd.WithEncoderLevel(zstd.SpeedFastest),
-		zstd.WithEncoderConcurrency(1),
+		zstd.WithEncoderConcurrency(codecWorkers),
 		zstd.WithWindowSize(windowBytesMax/2))
 	return w, err
 }
 
-// write appends pairs. The output equals that of json.Marshal, which is much slower.
+// write appends pairs.
 func (w *fileWriter) write(pairs []*kvrpcpb.KvPair) error {
 	for _, p := range pairs {
-		w.line = append(w.line[:0], `{"key":"`...)
-		w.line = base64.StdEncoding.AppendEncode(w.line, p.GetKey())
-		w.line = append(w.line, `","value":"`...)
-		w.line = base64.StdEncoding.AppendEncode(w.line, p.GetValue())
-		w.line = append(w.line, "\"}\n"...)
-		if _, err := w.compressor.Write(w.line); err != nil {
-			return err
+		w.prefix = binary.BigEndian.AppendUint32(w.prefix[:0], uint32(len(p.GetKey())))
+		w.prefix = binary.BigEndian.AppendUint32(w.prefix, uint32(len(p.GetValue())))
+		w.prefix = append(w.prefix, p.GetKey()...)
+		for _, part := range [...][]byte{w.prefix, p.GetValue()} {
+			if _, err := w.compressor.Write(part); err != nil {
+				return err
+			}
 		}
 		w.file.add(Total{Pairs: 1, Bytes: int64(len(p.GetKey()) + len(p.GetValue()))})
 	}
@@ -104,7 +108,7 @@ func (w *fileWriter) abort() {
 
 // read calls f for each pair in the file. It returns f's error, or an error if the file does not
 // match the manifest. The checksum is known only at the end of the file, so f may receive pairs of
-// a file that turns out to be corrupt.
+// a file that turns out to be corrupt. f must copy what it keeps of a pair.
 func (entry File) read(dir string, f func(pair) error) error {
 	path := filepath.Join(dir, entry.Name)
 	file, err := os.Open(path)
@@ -115,19 +119,19 @@ func (entry File) read(dir string, f func(pair) error) error {
 
 	sum := sha256.New()
 	compressed := bufio.NewReaderSize(io.TeeReader(file, sum), fileBufferSize)
-	lines, err := zstd.NewReader(compressed,
-		zstd.WithDecoderConcurrency(1),
+	records, err := zstd.NewReader(compressed,
+		zstd.WithDecoderConcurrency(codecWorkers),
 		zstd.WithDecoderMaxWindow(windowBytesMax),
 		zstd.WithDecoderLowmem(true))
 	if err != nil {
 		return err
 	}
-	defer lines.Close()
+	defer records.Close()
 
 	corrupt := func(cause error) error {
 		return fmt.Errorf("%s is corrupt or belongs to another backup: %w; use another copy of the backup", path, cause)
 	}
-	got, err := readPairs(lines, f)
+	got, err := readPairs(records, strings.HasSuffix(entry.Name, linesSuffix), f)
 	if _, malformed := errors.AsType[*corruptionError](err); malformed {
 		return corrupt(err)
 	}
@@ -151,13 +155,15 @@ type corruptionError struct{ text string }
 func (e *corruptionError) Error() string { return e.text }
 
 // readPairs calls f for each pair in r. It returns f's error, or a *corruptionError if the input is
-// malformed.
-func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
-	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, lineBytesMax)
-	for lines.Scan() {
-		var p pair
-		err := json.Unmarshal(lines.Bytes(), &p)
+// malformed. hasLines selects the format before version 4.
+func readPairs(r io.Reader, hasLines bool, f func(pair) error) (got Total, err error) {
+	records := bufio.NewScanner(r)
+	records.Buffer(make([]byte, recordBytesMax), recordBytesMax)
+	if !hasLines {
+		records.Split(splitRecords)
+	}
+	for records.Scan() {
+		p, err := decodePair(records.Bytes(), hasLines)
 		if err == nil {
 			err = errors.Join(region.CheckKey(p.Key), region.CheckValue(p.Value))
 		}
@@ -169,8 +175,32 @@ func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
 		}
 		got.add(Total{Pairs: 1, Bytes: p.bytes()})
 	}
-	if err := lines.Err(); err != nil {
+	if err := records.Err(); err != nil {
 		return got, &corruptionError{text: err.Error()}
 	}
 	return got, nil
+}
+
+// splitRecords is the bufio.SplitFunc for records.
+func splitRecords(data []byte, atEOF bool) (advance int, record []byte, err error) {
+	if len(data) >= 2*lengthBytes {
+		size := 2*lengthBytes + uint64(binary.BigEndian.Uint32(data)) + uint64(binary.BigEndian.Uint32(data[lengthBytes:]))
+		if size <= uint64(len(data)) {
+			return int(size), data[:size], nil
+		}
+	}
+	if atEOF && len(data) > 0 {
+		return 0, nil, io.ErrUnexpectedEOF
+	}
+	return 0, nil, nil
+}
+
+// decodePair decodes a line, or a result of splitRecords. The pair may alias it.
+func decodePair(record []byte, isLine bool) (p pair, err error) {
+	if isLine {
+		err = json.Unmarshal(record, &p)
+		return p, err
+	}
+	keyBytes, content := binary.BigEndian.Uint32(record), record[2*lengthBytes:]
+	return pair{Key: content[:keyBytes], Value: content[keyBytes:]}, nil
 }

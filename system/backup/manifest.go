@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -16,7 +17,7 @@ const (
 	// kind identifies a file as a manifest.
 	kind = "ordeal backup"
 	// version increases whenever older programs can no longer read a backup.
-	version = 3
+	version = 4
 	// timestampVersion is the first version in which a transactional backup has a timestamp.
 	timestampVersion = 3
 	// manifestFile is the name of the manifest in a backup's directory.
@@ -101,8 +102,12 @@ type File struct {
 // fileName returns the name of a backup's i-th data file.
 func fileName(i int) string { return fmt.Sprintf("%06d%s", i+1, dataSuffix) }
 
-// dataSuffix ends the name of a data file.
-const dataSuffix = ".jsonl.zst"
+// dataSuffix ends the name of a data file, and linesSuffix that of one before version 4. A backup that an older
+// program has begun may have both.
+const (
+	dataSuffix  = ".pairs.zst"
+	linesSuffix = ".jsonl.zst"
+)
 
 // createPrivate is like os.Create, but only the user can read the file.
 func createPrivate(path string) (*os.File, error) {
@@ -205,7 +210,7 @@ func parse(text []byte) (m Manifest, err error) {
 	// Accept only the expected names, so that a manifest cannot refer to files outside its
 	// directory.
 	for i, f := range m.Files {
-		if f.Name != fileName(i) {
+		if strings.Replace(f.Name, linesSuffix, dataSuffix, 1) != fileName(i) {
 			return m, fmt.Errorf("lists file %q instead of %s; use another copy of the backup", f.Name, fileName(i))
 		}
 	}

@@ -51,7 +51,7 @@ func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 					text: fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key)),
 				}
 			}
-			last = p.Key
+			last = append(last[:0], p.Key...)
 			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
 			return visit(seen, p.Key)
 		})
@@ -159,7 +159,7 @@ func (j *Job) write(ctx context.Context, m Manifest, skip int64) error {
 				written.add(Total{Pairs: 1, Bytes: p.bytes()})
 				return nil
 			}
-			batch = append(batch, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
+			batch = append(batch, &kvrpcpb.KvPair{Key: bytes.Clone(p.Key), Value: bytes.Clone(p.Value)})
 			batchBytes += p.bytes()
 			return nil
 		})
