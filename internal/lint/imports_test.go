@@ -123,6 +123,7 @@ var sharedPackages = []sharedPackage{
 		why:       "it tests both models of power losses",
 	},
 	{pkg: "internal/secure", why: "it configures TLS for the connections between nodes and for those of clients"},
+	{pkg: "internal/framing", why: "clients use the frames of nodes"},
 	{pkg: "internal/socket", why: "it wraps the same connections"},
 	{
 		pkg:       "internal/delve",

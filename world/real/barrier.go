@@ -45,9 +45,11 @@ func (syncError) DiskFailure() string { return "sync failed" }
 // commit). It panics if the sync fails, because the durable state is then unknown.
 func (inc *incarnation) sync(batch []barrier) {
 	if disk := inc.node.Disk; disk != nil {
+		began := inc.w.Now()
 		if err := disk.Sync(); err != nil {
 			panic(syncError{cause: err})
 		}
+		inc.syncTime.Add(int64(inc.w.Now().Sub(began)))
 	}
 	if inc.ctx.Err() != nil {
 		return

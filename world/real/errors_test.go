@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/framing"
 	"ordeal/world"
 )
 
@@ -229,7 +230,7 @@ func TestListenerSurvivesInvalidInput(t *testing.T) {
 	addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
 	hello := func(from, to world.NodeID) []byte {
 		f := hello{from: from, to: to}.frame()
-		b := binary.BigEndian.AppendUint32(nil, uint32(f.size()-frameLengthBytes))
+		b := binary.BigEndian.AppendUint32(nil, uint32(f.size()-framing.LengthBytes))
 		b = append(b, byte(f.kind))
 		b = append(b, make([]byte, 12)...)
 		return append(b, f.payload...)
@@ -238,14 +239,14 @@ func TestListenerSurvivesInvalidInput(t *testing.T) {
 	// remaining 12 bytes of the header.
 	emptyFrame := func(kind byte) []byte { return append([]byte{0, 0, 0, 13, kind}, make([]byte, 12)...) }
 	wrongMagic := hello(5, 1)
-	wrongMagic[frameHeaderBytes]++
+	wrongMagic[framing.HeaderBytes]++
 	for name, sent := range map[string][]byte{
 		"wrong protocol":    []byte("GET / HTTP/1.1\r\nHost: somewhere.example\r\n\r\n"),
 		"huge length":       bytes.Repeat([]byte{0xff}, 64),
 		"wrong magic":       wrongMagic,
 		"wrong node":        hello(5, 2),
 		"invalid kind":      append(hello(5, 1), emptyFrame(99)...),
-		"unsolicited reply": append(hello(5, 1), emptyFrame(byte(frameReply))...),
+		"unsolicited reply": append(hello(5, 1), emptyFrame(byte(framing.Reply))...),
 	} {
 		c, err := net.Dial("tcp", w.Addr(1))
 		require.NoError(t, err, name)

@@ -7,37 +7,11 @@ import (
 	"fmt"
 	"io"
 
+	"ordeal/internal/framing"
 	"ordeal/world"
 )
 
-// frameKind is the type of a frame.
-type frameKind uint8
-
 const (
-	// frameHello opens a connection and identifies the dialing node and its destination.
-	frameHello frameKind = iota + 1
-	// frameWelcome accepts a hello. The dialer sends nothing before it, so a failed dial has
-	// delivered nothing.
-	frameWelcome
-	// frameMessage carries a one-way message.
-	frameMessage
-	// frameRequest carries a request. Its call field is unique among the link's open calls.
-	frameRequest
-	// frameReply carries the reply to the request with the same call field.
-	frameReply
-	// frameRefuse reports that a request was not delivered to its actor and never will be.
-	frameRefuse
-	// frameOtherCluster rejects a hello. Its call field holds the ID of the node's cluster.
-	frameOtherCluster
-)
-
-const (
-	// frameLengthBytes is the size of the length field, which counts the bytes after it.
-	frameLengthBytes = 4
-	// frameHeaderBytes is the size of a header.
-	frameHeaderBytes = frameCallOffset + 8
-	// frameFixedBytes is the part of a header that its length field counts.
-	frameFixedBytes = frameHeaderBytes - frameLengthBytes
 	// helloPayloadBytes is the size of a hello: magic (8), dialing node (8), destination node (8)
 	// and the dialer's cluster (8).
 	helloPayloadBytes = 32
@@ -50,49 +24,29 @@ const (
 	probeCall = 1
 )
 
-// A frame is a header of big-endian fields at these offsets, followed by the payload:
-//
-//	+------------+----------+----------------+--------------+----------+---------+
-//	| length (4) | kind (1) | from actor (2) | to actor (2) | call (8) | payload |
-//	+------------+----------+----------------+--------------+----------+---------+
-const (
-	frameKindOffset = 4
-	frameFromOffset = 5
-	frameToOffset   = 7
-	frameCallOffset = 9
-)
-
 // ErrOldProtocol is wrapped by the error that Config.Refused receives for a peer whose build
 // predates the negotiation of versions.
 var ErrOldProtocol = errors.New("uses an old protocol")
 
-// errFrame marks input that violates the protocol.
-var errFrame = errors.New("malformed frame")
-
 // frame is one unit of transmission. It names only the actors, since the hello identifies the
 // nodes.
 type frame struct {
-	kind      frameKind
+	kind      framing.Kind
 	fromActor uint16
 	toActor   uint16
 	// call is the call ID of a request, a reply or a refusal. The handshake has no calls, and uses
-	// the field as described at probeCall and frameOtherCluster.
+	// the field as described at probeCall and framing.OtherCluster.
 	call    uint64
 	payload []byte
 }
 
 // size returns the encoded size of the frame in bytes.
-func (f *frame) size() int { return frameHeaderBytes + len(f.payload) }
+func (f *frame) size() int { return framing.HeaderBytes + len(f.payload) }
 
-// writeFrame encodes f, with big-endian integers, and does not flush w.
+// writeFrame encodes f, and does not flush w.
 func writeFrame(w *bufio.Writer, f *frame) error {
-	var h [frameHeaderBytes]byte
-	binary.BigEndian.PutUint32(h[:], uint32(frameFixedBytes+len(f.payload)))
-	h[frameKindOffset] = byte(f.kind)
-	binary.BigEndian.PutUint16(h[frameFromOffset:], f.fromActor)
-	binary.BigEndian.PutUint16(h[frameToOffset:], f.toActor)
-	binary.BigEndian.PutUint64(h[frameCallOffset:], f.call)
-	_, _ = w.Write(h[:]) // after an error, the next write returns it too
+	h := framing.Header{Kind: f.kind, From: f.fromActor, To: f.toActor, Call: f.call, Bytes: len(f.payload)}
+	_, _ = w.Write(h.Append(w.AvailableBuffer())) // after an error, the next write returns it too
 	_, err := w.Write(f.payload)
 	return err
 }
@@ -100,27 +54,12 @@ func writeFrame(w *bufio.Writer, f *frame) error {
 // readFrame reads one frame of at most sizeMax bytes. The payload is newly allocated, so actors may
 // retain it.
 func readFrame(r *bufio.Reader, sizeMax int) (frame, error) {
-	var h [frameHeaderBytes]byte
-	if _, err := io.ReadFull(r, h[:]); err != nil {
+	h, err := framing.ReadHeader(r, sizeMax)
+	if err != nil {
 		return frame{}, err
 	}
-	n := int64(binary.BigEndian.Uint32(h[:]))
-	lengthMax := int64(sizeMax - frameLengthBytes)
-	if n < frameFixedBytes || n > lengthMax {
-		return frame{}, fmt.Errorf("%w: length %d is outside [%d, %d]", errFrame, n, frameFixedBytes, lengthMax)
-	}
-	f := frame{
-		kind:      frameKind(h[frameKindOffset]),
-		fromActor: binary.BigEndian.Uint16(h[frameFromOffset:]),
-		toActor:   binary.BigEndian.Uint16(h[frameToOffset:]),
-		call:      binary.BigEndian.Uint64(h[frameCallOffset:]),
-	}
-	if f.kind < frameHello || f.kind > frameOtherCluster {
-		return frame{}, fmt.Errorf("%w: kind %d", errFrame, f.kind)
-	}
-	var err error
-	f.payload, err = readPayload(r, int(n-frameFixedBytes))
-	return f, err
+	payload, err := readPayload(r, h.Bytes)
+	return frame{kind: h.Kind, fromActor: h.From, toActor: h.To, call: h.Call, payload: payload}, err
 }
 
 // payloadPreallocMax is the most memory that is allocated based on a header alone. Beyond that, the
@@ -164,7 +103,7 @@ func (h hello) frame() *frame {
 	}
 	fields := []uint64{magic, uint64(h.from), uint64(h.to), h.cluster}
 	p, _ := binary.Append(nil, binary.BigEndian, fields) // the type is valid
-	f := &frame{kind: frameHello, payload: p}
+	f := &frame{kind: framing.Hello, payload: p}
 	if h.probe {
 		f.call = probeCall
 	}
@@ -172,14 +111,14 @@ func (h hello) frame() *frame {
 }
 
 // parseHello decodes the first frame of a connection. It accepts the old protocol too, so that the
-// caller can report it. Errors wrap errFrame.
+// caller can report it. Errors wrap framing.ErrMalformed.
 func parseHello(f *frame) (h hello, err error) {
-	if f.kind != frameHello || len(f.payload) != helloPayloadBytes {
-		return h, fmt.Errorf("%w: a connection must begin with a hello frame", errFrame)
+	if f.kind != framing.Hello || len(f.payload) != helloPayloadBytes {
+		return h, fmt.Errorf("%w: a connection must begin with a hello frame", framing.ErrMalformed)
 	}
 	magic := binary.BigEndian.Uint64(f.payload)
 	if magic != helloMagic && magic != oldHelloMagic {
-		return h, fmt.Errorf("%w: protocol %#x, want %#x", errFrame, magic, helloMagic)
+		return h, fmt.Errorf("%w: protocol %#x, want %#x", framing.ErrMalformed, magic, helloMagic)
 	}
 	field := func(i int) uint64 { return binary.BigEndian.Uint64(f.payload[8*i:]) }
 	h = hello{

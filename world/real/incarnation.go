@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ordeal/internal/framing"
 	"ordeal/world"
 )
 
@@ -28,6 +29,8 @@ type incarnation struct {
 	actors []*actor
 	// barriers holds the barriers that wait for the next sync.
 	barriers *queue[barrier]
+	// syncTime is the sum of the durations of all syncs, in nanoseconds.
+	syncTime atomic.Int64
 	// links holds the connections that this node has dialed.
 	links *linkSet
 	ln    net.Listener
@@ -70,6 +73,7 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 			Addr:  world.Addr{Node: node.ID, Actor: uint16(i)},
 			Rand:  newRand(w.cfg.Seed, node.ID, uint64(i), boots),
 			Nonce: rand.Uint64(),
+			Usage: func() world.Usage { return inc.usage(i) },
 		}
 	}
 	impls, err := node.Boot(envs)
@@ -154,7 +158,7 @@ func (inc *incarnation) send(from world.Addr, s world.Send) {
 		}
 		return
 	}
-	f := frame{kind: frameMessage, fromActor: from.Actor, toActor: s.To.Actor, payload: s.Payload}
+	f := frame{kind: framing.Message, fromActor: from.Actor, toActor: s.To.Actor, payload: s.Payload}
 	inc.mustFit(&f, from, s.To)
 	if inc.w.isCut(from.Node, s.To.Node) {
 		return
@@ -169,7 +173,7 @@ func (inc *incarnation) send(from world.Addr, s world.Send) {
 func (inc *incarnation) reply(from world.Addr, r world.Reply) {
 	connID, callID := splitCallID(r.Call)
 	f := frame{
-		kind:      frameReply,
+		kind:      framing.Reply,
 		fromActor: from.Actor,
 		toActor:   r.To.Actor,
 		call:      uint64(callID),

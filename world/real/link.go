@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ordeal/internal/framing"
 	"ordeal/internal/socket"
 	"ordeal/world"
 	"ordeal/world/pacing"
@@ -398,15 +399,15 @@ func (l *link) handshake(conn *linkConn, probe bool) error {
 		return err
 	}
 
-	f, err := readFrame(conn.r, frameHeaderBytes)
+	f, err := readFrame(conn.r, framing.HeaderBytes)
 	if err != nil {
 		return err
 	}
-	if f.kind == frameOtherCluster {
+	if f.kind == framing.OtherCluster {
 		return otherClusterError(f.call)
 	}
-	if f.kind != frameWelcome {
-		return fmt.Errorf("%w: got frame kind %d, want a welcome frame", errFrame, f.kind)
+	if f.kind != framing.Welcome {
+		return fmt.Errorf("%w: got frame kind %d, want a welcome frame", framing.ErrMalformed, f.kind)
 	}
 	return conn.c.SetDeadline(time.Time{})
 }
@@ -418,7 +419,7 @@ func (l *link) read(c *linkConn) {
 	defer stop()
 	for {
 		f, err := readFrame(c.r, l.set.w.cfg.FrameBytesMax)
-		if err != nil || (f.kind != frameReply && f.kind != frameRefuse) {
+		if err != nil || (f.kind != framing.Reply && f.kind != framing.Refuse) {
 			return
 		}
 		if l.set.w.isCut(l.to, l.set.from) {
@@ -431,7 +432,7 @@ func (l *link) read(c *linkConn) {
 		switch {
 		case p == nil:
 			// The caller has abandoned the call.
-		case f.kind == frameRefuse:
+		case f.kind == framing.Refuse:
 			p.done <- callResult{err: world.ErrRefused}
 		default:
 			p.done <- callResult{reply: f.payload}

@@ -27,6 +27,8 @@ type mailbox struct {
 	notify chan struct{}
 	// isMuted keeps requests from waking the actor.
 	isMuted atomic.Bool
+	// batches counts the values of Batch that have begun. They have the same effect.
+	batches atomic.Int32
 
 	// mu guards the following fields.
 	mu     sync.Mutex
@@ -45,7 +47,7 @@ func newMailbox(boundedMax int) *mailbox {
 // put appends an event, and wakes the actor. It returns false if the mailbox is full or closed.
 func (m *mailbox) put(e world.Event) bool {
 	accepted := m.add(e)
-	if accepted && (e.Kind != world.EventRequest || !m.isMuted.Load()) {
+	if accepted && (e.Kind != world.EventRequest || (!m.isMuted.Load() && m.batches.Load() == 0)) {
 		wake(m.notify)
 	}
 	return accepted
@@ -88,6 +90,13 @@ func (m *mailbox) muteRequests(isMuted bool) {
 	if wasMuted := m.isMuted.Swap(isMuted); wasMuted && !isMuted && len(m.events) > 0 {
 		wake(m.notify)
 	}
+}
+
+// hasDueRequests reports whether a request is waiting, and not muted.
+func (m *mailbox) hasDueRequests() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.requests > 0 && !m.isMuted.Load()
 }
 
 // hasOnlyRequests reports whether no other kind of event is waiting.

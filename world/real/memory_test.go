@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/framing"
 	"ordeal/world"
 )
 
@@ -31,7 +32,7 @@ func TestLongRequestsLeaveRoomForMessages(t *testing.T) {
 	t.Parallel()
 	c, _ := net.Pipe()
 	in := &inbound{inc: &incarnation{}, c: c}
-	read := func(kind frameKind, size int) error {
+	read := func(kind framing.Kind, size int) error {
 		var encoded bytes.Buffer
 		w := bufio.NewWriter(&encoded)
 		require.NoError(t, writeFrame(w, &frame{kind: kind, payload: make([]byte, size)}))
@@ -39,24 +40,24 @@ func TestLongRequestsLeaveRoomForMessages(t *testing.T) {
 		_, err := in.read(bufio.NewReader(&encoded), FrameBytesMaxDefault)
 		return err
 	}
-	require.NoError(t, read(frameRequest, socketBuffer))
+	require.NoError(t, read(framing.Request, socketBuffer))
 	in.inc.receivingBytes.Add(receivingBytesMax / 2)
-	require.Error(t, read(frameRequest, socketBuffer))
-	require.NoError(t, read(frameRequest, 1))
-	require.NoError(t, read(frameMessage, socketBuffer))
+	require.Error(t, read(framing.Request, socketBuffer))
+	require.NoError(t, read(framing.Request, 1))
+	require.NoError(t, read(framing.Message, socketBuffer))
 	require.EqualValues(t, receivingBytesMax/2, in.inc.receivingBytes.Load())
 }
 
 func TestUnreadRepliesAreBoundedInSum(t *testing.T) {
 	t.Parallel()
 	inc := &incarnation{conns: map[uint32]*inbound{}}
-	long := frame{kind: frameReply, payload: make([]byte, 1<<20)}
+	long := frame{kind: framing.Reply, payload: make([]byte, 1<<20)}
 	for range linkBytesMax / len(long.payload) {
 		require.True(t, inc.register(nil, hello{}).reply(long))
 	}
 	late := inc.register(nil, hello{})
 	require.False(t, late.reply(long))
-	require.True(t, late.reply(frame{kind: frameReply, payload: make([]byte, replyBuffer)}))
+	require.True(t, late.reply(frame{kind: framing.Reply, payload: make([]byte, replyBuffer)}))
 	inc.unregister(inc.inbound(1))
 	inc.unregister(inc.inbound(2))
 	require.True(t, late.reply(long))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/framing"
 	"ordeal/world"
 )
 
@@ -41,7 +42,7 @@ func serveOldProtocol(l net.Listener) {
 		}
 		first, _ := readFrame(bufio.NewReader(c), FrameBytesMaxDefault)
 		if h, err := parseHello(&first); err == nil && h.old {
-			sendFrame(c, &frame{kind: frameWelcome})
+			sendFrame(c, &frame{kind: framing.Welcome})
 		}
 		c.Close()
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/internal/framing"
 	"ordeal/world"
 )
 
@@ -102,7 +103,7 @@ func (p *proc) Sleep(d time.Duration) {
 // Call implements world.Proc. A request that is too large or finds the link's queue full fails with
 // ErrRefused. A request over a cut link is dropped, so that the call times out.
 func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
-	f := frame{kind: frameRequest, toActor: to.Actor, payload: request}
+	f := frame{kind: framing.Request, toActor: to.Actor, payload: request}
 	if f.size() > p.w.cfg.FrameBytesMax {
 		return nil, fmt.Errorf("%w: a request of %d bytes exceeds FrameBytesMax, %d",
 			world.ErrRefused, f.size(), p.w.cfg.FrameBytesMax)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/framing"
 	"ordeal/internal/secure"
 	"ordeal/internal/testutil"
 	"ordeal/world"
@@ -101,8 +102,8 @@ func TestAdministratorsSendNoMessages(t *testing.T) {
 		return err
 	}
 	require.NoError(t, ask(hello{from: 2, to: 1}.frame()))
-	require.NoError(t, ask(&frame{kind: frameRequest, call: 1}))
-	require.Error(t, ask(&frame{kind: frameMessage}, &frame{kind: frameRequest, call: 2}),
+	require.NoError(t, ask(&frame{kind: framing.Request, call: 1}))
+	require.Error(t, ask(&frame{kind: framing.Message}, &frame{kind: framing.Request, call: 2}),
 		"the connection must be closed")
 }
 

@@ -206,6 +206,9 @@ func (w *World) boot(n *node) error {
 			Addr:  world.Addr{Node: n.id, Actor: uint16(i)},
 			Rand:  w.newStream("actor", ids...),
 			Nonce: max(1, deriveSeed(w.cfg.Seed, "nonce", ids...)),
+			Usage: func() world.Usage {
+				return world.Usage{Elapsed: time.Duration(w.now), Turns: n.processor.used, Disk: n.syncs.used}
+			},
 		}
 	}
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindBoot, Node: n.id, Ref: n.incarnation})

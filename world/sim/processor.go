@@ -27,6 +27,8 @@ type processor struct {
 	remaining time.Duration
 	// turns counts the turns that have taken time.
 	turns uint64
+	// used is the sum of all slices.
+	used time.Duration
 }
 
 // charge adds units of work to the current turn.
@@ -36,6 +38,7 @@ func (p *processor) charge(units int) { p.remaining += time.Duration(units) * p.
 func (p *processor) takeSlice() time.Duration {
 	slice := min(p.remaining, workSlice)
 	p.remaining -= slice
+	p.used += slice
 	return slice
 }
 
