@@ -44,6 +44,9 @@ type Config struct {
 	// Diverged, if not nil, is called if a leader's log contradicts a committed entry. The owner must
 	// then stop using the group. Without it, the group does not compare entries.
 	Diverged func(leader uint64, evidence error)
+	// SyncsBeforeApply makes a follower hold back committed entries until the entries that have arrived
+	// with them are durable. The leader waits for that sync, and nobody for the application.
+	SyncsBeforeApply bool
 	// HoldsApply, if not nil, is called with the number of committed entries that are ready to be
 	// applied. Ready does not return them while it returns true. It is meant for fault injection.
 	HoldsApply func(entries int) bool
