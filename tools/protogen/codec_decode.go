@@ -66,12 +66,17 @@ func (w codecWriter) writeDecodeScalar(f *protogen.Field) {
 }
 
 // sharedFields lists the fields that alias the input of their decoder. They are large and short-lived, and come
-// from packets and log entries, which are never modified.
+// from packets, calls and log entries, which are never modified.
 // Code that keeps such a field for long must copy it. TestLargeFieldsAliasTheirInput of package wire checks
 // that the names match.
 var sharedFields = map[protoreflect.FullName]bool{
 	"ordeal.ordealpb.RaftMessage.message": true,
 	"ordeal.ordealpb.Op.value":            true,
+	"ordeal.ordealpb.KeyValue.value":      true,
+	"ordeal.kvrpcpb.KvPair.key":           true,
+	"ordeal.kvrpcpb.KvPair.value":         true,
+	"ordeal.kvrpcpb.RawGetResponse.value": true,
+	"ordeal.kvrpcpb.RawPutRequest.value":  true,
 }
 
 // readScalar returns the expression that reads one value of a field from the decoder d.

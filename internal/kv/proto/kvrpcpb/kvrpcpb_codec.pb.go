@@ -206,9 +206,9 @@ func (m *KvPair) DecodeKnown(data []byte) bool {
 			d.Require(m.Error == nil && v.DecodeKnown(d.Delimited()))
 			m.Error = v
 		case 2<<3 | codec.Delimited:
-			m.Key = d.Bytes()
+			m.Key = d.SharedBytes()
 		case 3<<3 | codec.Delimited:
-			m.Value = d.Bytes()
+			m.Value = d.SharedBytes()
 		case 4<<3 | codec.Varint:
 			m.CommitTs = d.Number()
 		default:
@@ -356,7 +356,7 @@ func (m *RawGetResponse) DecodeKnown(data []byte) bool {
 		case 2<<3 | codec.Delimited:
 			m.Error = d.Text()
 		case 3<<3 | codec.Delimited:
-			m.Value = d.Bytes()
+			m.Value = d.SharedBytes()
 		case 4<<3 | codec.Varint:
 			m.NotFound = d.Number() != 0
 		default:
@@ -579,7 +579,7 @@ func (m *RawPutRequest) DecodeKnown(data []byte) bool {
 		case 2<<3 | codec.Delimited:
 			m.Key = d.Bytes()
 		case 3<<3 | codec.Delimited:
-			m.Value = d.Bytes()
+			m.Value = d.SharedBytes()
 		case 4<<3 | codec.Delimited:
 			m.Cf = d.Text()
 		case 5<<3 | codec.Varint:

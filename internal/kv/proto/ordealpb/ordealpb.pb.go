@@ -3563,7 +3563,9 @@ type PDRequest struct {
 	// Accompanies a store heartbeat; see StorePacket.
 	SenderWatermark uint64 `protobuf:"varint,55,opt,name=sender_watermark,json=senderWatermark,proto3" json:"sender_watermark,omitempty"`
 	// Accompanies a registration or a store heartbeat: the watermarks of PD's members.
-	Watermarks    []*NodeWatermark `protobuf:"bytes,56,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
+	Watermarks []*NodeWatermark `protobuf:"bytes,56,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
+	// Accompanies a store heartbeat: the recent use of the store's busiest resource; see world.Usage.
+	BusyPercent   uint32 `protobuf:"varint,57,opt,name=busy_percent,json=busyPercent,proto3" json:"busy_percent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3866,6 +3868,13 @@ func (x *PDRequest) GetWatermarks() []*NodeWatermark {
 		return x.Watermarks
 	}
 	return nil
+}
+
+func (x *PDRequest) GetBusyPercent() uint32 {
+	if x != nil {
+		return x.BusyPercent
+	}
+	return 0
 }
 
 type isPDRequest_Body interface {
@@ -5239,9 +5248,11 @@ type PDResponse struct {
 	// PD's members, if the request carried an older version of the list.
 	PdMembers *PDMembers `protobuf:"bytes,19,opt,name=pd_members,json=pdMembers,proto3" json:"pd_members,omitempty"`
 	// PD's checkpoint, if the request carried another one.
-	Checkpoint    *PDCheckpoint `protobuf:"bytes,30,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Checkpoint *PDCheckpoint `protobuf:"bytes,30,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	// Accompanies the response to a store heartbeat. Spreading the store's load would not help now.
+	HoldLoadSplits bool `protobuf:"varint,57,opt,name=hold_load_splits,json=holdLoadSplits,proto3" json:"hold_load_splits,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PDResponse) Reset() {
@@ -5514,6 +5525,13 @@ func (x *PDResponse) GetCheckpoint() *PDCheckpoint {
 		return x.Checkpoint
 	}
 	return nil
+}
+
+func (x *PDResponse) GetHoldLoadSplits() bool {
+	if x != nil {
+		return x.HoldLoadSplits
+	}
+	return false
 }
 
 type isPDResponse_Body interface {
@@ -9704,7 +9722,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\rapplied_index\x18\x03 \x01(\x04R\fappliedIndex\x12!\n" +
 	"\fcommit_index\x18\x04 \x01(\x04R\vcommitIndex\x12'\n" +
 	"\x0ftruncated_index\x18\x05 \x01(\x04R\x0etruncatedIndex\x12)\n" +
-	"\x10approximate_size\x18\x06 \x01(\x04R\x0fapproximateSize\"\xef\x0f\n" +
+	"\x10approximate_size\x18\x06 \x01(\x04R\x0fapproximateSize\"\x92\x10\n" +
 	"\tPDRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12=\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1d.ordeal.pdpb.BootstrapRequestH\x00R\tbootstrap\x12M\n" +
@@ -9744,7 +9762,8 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x10sender_watermark\x187 \x01(\x04R\x0fsenderWatermark\x12>\n" +
 	"\n" +
 	"watermarks\x188 \x03(\v2\x1e.ordeal.ordealpb.NodeWatermarkR\n" +
-	"watermarksB\x06\n" +
+	"watermarks\x12!\n" +
+	"\fbusy_percent\x189 \x01(\rR\vbusyPercentB\x06\n" +
 	"\x04body\"\xea\x01\n" +
 	"\fPeerProgress\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\x04R\x06peerId\x129\n" +
@@ -9835,7 +9854,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\bstore_id\x18\x02 \x01(\x04R\astoreId\x12\x16\n" +
 	"\x06cancel\x18\x03 \x01(\bR\x06cancel\"J\n" +
 	"\x13RemoveStoreResponse\x123\n" +
-	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\"\x9f\x0e\n" +
+	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\"\xc9\x0e\n" +
 	"\n" +
 	"PDResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12>\n" +
@@ -9872,7 +9891,8 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"pd_members\x18\x13 \x01(\v2\x1a.ordeal.ordealpb.PDMembersR\tpdMembers\x12=\n" +
 	"\n" +
 	"checkpoint\x18\x1e \x01(\v2\x1d.ordeal.ordealpb.PDCheckpointR\n" +
-	"checkpointB\x06\n" +
+	"checkpoint\x12(\n" +
+	"\x10hold_load_splits\x189 \x01(\bR\x0eholdLoadSplitsB\x06\n" +
 	"\x04body\"?\n" +
 	"\vNotPDLeader\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x18\n" +

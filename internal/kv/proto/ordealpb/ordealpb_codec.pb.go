@@ -3390,6 +3390,9 @@ func (m *PDRequest) EncodedSize() int {
 	case *PDRequest_Recovery:
 		n += codec.SizeDelimited(29<<3|codec.Delimited, v.Recovery.EncodedSize())
 	}
+	if m.BusyPercent != 0 {
+		n += codec.SizeNumber(57<<3|codec.Varint, uint64(m.BusyPercent))
+	}
 	for i := len(m.Watermarks) - 1; i >= 0; i-- {
 		n += codec.SizeDelimited(56<<3|codec.Delimited, m.Watermarks[i].EncodedSize())
 	}
@@ -3472,6 +3475,9 @@ func (m *PDRequest) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.Versions.PrependTo(b), b, 40<<3|codec.Delimited)
 	case *PDRequest_Recovery:
 		b = codec.PrependHeader(v.Recovery.PrependTo(b), b, 29<<3|codec.Delimited)
+	}
+	if m.BusyPercent != 0 {
+		b = codec.PrependNumber(b, 57<<3|codec.Varint, uint64(m.BusyPercent))
 	}
 	for i := len(m.Watermarks) - 1; i >= 0; i-- {
 		b = codec.PrependHeader(m.Watermarks[i].PrependTo(b), b, 56<<3|codec.Delimited)
@@ -3624,6 +3630,8 @@ func (m *PDRequest) DecodeKnown(data []byte) bool {
 			v := &NodeWatermark{}
 			d.Require(v.DecodeKnown(d.Delimited()))
 			m.Watermarks = append(m.Watermarks, v)
+		case 57<<3 | codec.Varint:
+			m.BusyPercent = uint32(d.Number())
 		default:
 			return false
 		}
@@ -5133,6 +5141,9 @@ func (m *PDResponse) EncodedSize() int {
 	case *PDResponse_Recovery:
 		n += codec.SizeDelimited(29<<3|codec.Delimited, v.Recovery.EncodedSize())
 	}
+	if m.HoldLoadSplits {
+		n += codec.SizeNumber(57<<3|codec.Varint, codec.Bool(m.HoldLoadSplits))
+	}
 	if m.Checkpoint != nil {
 		n += codec.SizeDelimited(30<<3|codec.Delimited, m.Checkpoint.EncodedSize())
 	}
@@ -5203,6 +5214,9 @@ func (m *PDResponse) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.Versions.PrependTo(b), b, 40<<3|codec.Delimited)
 	case *PDResponse_Recovery:
 		b = codec.PrependHeader(v.Recovery.PrependTo(b), b, 29<<3|codec.Delimited)
+	}
+	if m.HoldLoadSplits {
+		b = codec.PrependNumber(b, 57<<3|codec.Varint, codec.Bool(m.HoldLoadSplits))
 	}
 	if m.Checkpoint != nil {
 		b = codec.PrependHeader(m.Checkpoint.PrependTo(b), b, 30<<3|codec.Delimited)
@@ -5331,6 +5345,8 @@ func (m *PDResponse) DecodeKnown(data []byte) bool {
 			v := &PDCheckpoint{}
 			d.Require(m.Checkpoint == nil && v.DecodeKnown(d.Delimited()))
 			m.Checkpoint = v
+		case 57<<3 | codec.Varint:
+			m.HoldLoadSplits = d.Number() != 0
 		default:
 			return false
 		}
@@ -8275,7 +8291,7 @@ func (m *KeyValue) DecodeKnown(data []byte) bool {
 		case 1<<3 | codec.Delimited:
 			m.Key = d.Bytes()
 		case 2<<3 | codec.Delimited:
-			m.Value = d.Bytes()
+			m.Value = d.SharedBytes()
 		default:
 			return false
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -80,15 +81,25 @@ type goTypes struct {
 // KindOf returns the kind of a call. It panics if Kinds does not list the call.
 func KindOf(call Call) Kind { return Kinds[kindIndex(call)] }
 
+// IndexOf returns the index in Kinds of the kind of a call or a response, or -1 for any other message.
+func IndexOf(m proto.Message) int {
+	t := reflect.TypeOf(m)
+	return slices.IndexFunc(kindTypes, func(types goTypes) bool { return types.call == t || types.response == t })
+}
+
 // kindIndex is like KindOf, but returns an index in Kinds.
 func kindIndex(call Call) int {
-	t := reflect.TypeOf(call)
-	for i := range kindTypes {
-		if kindTypes[i].call == t {
-			return i
-		}
+	if i := IndexOf(call); i >= 0 {
+		return i
 	}
 	panic(fmt.Sprintf("wire: unknown call %T", call))
+}
+
+// IsRelease reports whether a call only cleans up after transactions that have already returned, so that it
+// may wait for other work. TiKV's clients, which do wait for their calls, never list both keys and transactions.
+func IsRelease(call proto.Message) bool {
+	resolve, _ := call.(*kvrpcpb.ResolveLockRequest)
+	return len(resolve.GetKeys()) > 0 && len(resolve.GetTxnInfos()) > 0
 }
 
 // Context returns the context of the call in req, or nil if there is none.

@@ -15,6 +15,7 @@ import (
 	"ordeal/internal/apigen"
 	"ordeal/internal/kv/proto/codec"
 	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/wire"
 )
@@ -128,4 +129,16 @@ func TestLargeFieldsAliasTheirInput(t *testing.T) {
 	message := &ordealpb.RaftMessage{StartKey: []byte("k"), Message: []byte("m")}
 	decodeAndErase(message)
 	require.Equal(t, [][]byte{[]byte("k"), erased}, [][]byte{message.GetStartKey(), message.GetMessage()})
+
+	v := func() []byte { return []byte("v") }
+	pair, logged := &kvrpcpb.KvPair{Key: v(), Value: v()}, &ordealpb.KeyValue{Value: v()}
+	put, got := &kvrpcpb.RawPutRequest{Value: v()}, &kvrpcpb.RawGetResponse{Value: v()}
+	for _, m := range []interface {
+		proto.Message
+		GetValue() []byte
+	}{pair, logged, put, got} {
+		decodeAndErase(m)
+		require.Equal(t, erased, m.GetValue())
+	}
+	require.Equal(t, erased, pair.GetKey())
 }

@@ -48,8 +48,8 @@ func Size(m proto.Message) int {
 }
 
 // Unmarshal replaces m with the message that data encodes, and returns an error if data is
-// malformed. It has the same result as proto.Unmarshal, but is faster. The fields RaftMessage.message and
-// Op.value may alias data.
+// malformed. It has the same result as proto.Unmarshal, but is faster. RaftMessage.message, the values of raw
+// calls and of log entries, and the keys of pairs may alias data.
 func Unmarshal(data []byte, m proto.Message) error {
 	if decodeKnown(data, m) {
 		return nil
