@@ -34,7 +34,10 @@ func (m *model) requireFilled(t *testing.T, firstNew uint64) {
 	for _, s := range stores[firstNew-1:] {
 		received += s.Counts.Size
 		require.Greater(t, s.Counts.Size, total/m.stores*3/4, "%s", &s)
-		require.GreaterOrEqual(t, s.Counts.Leaders, m.cluster.RegionCount()/len(stores)/2, "%s", &s)
+		for _, other := range stores {
+			const together = 5 // a handful of leaders need not be spread
+			require.LessOrEqual(t, other.Counts.Leaders-s.Counts.Leaders, max(together, s.Counts.Leaders/4), "%s", &s)
+		}
 	}
 	require.LessOrEqual(t, m.movedBytes, received*105/100)
 	require.Zero(t, m.moveBacks)

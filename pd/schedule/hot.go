@@ -85,11 +85,11 @@ func (in Input) hotRegions(store uint64, load func(core.Load) uint64, roles ...c
 	return out
 }
 
-// busiestStores returns up to sourcesMax stores that pass the filters and may hold a hot region,
-// sorted by descending load.
+// busiestStores returns up to sourcesMax stores that pass the filters, are short of a resource, and may
+// hold a hot region, sorted by descending load.
 func (in Input) busiestStores(load func(*core.StoreInfo) int64, filters ...filter) []*core.StoreInfo {
 	stores := in.rankStores(load, filters...)
-	isCold := func(s *core.StoreInfo) bool { return load(s) < int64(in.Rules.HotBytes) }
+	isCold := func(s *core.StoreInfo) bool { return load(s) < int64(in.Rules.HotBytes) || !in.Rules.IsShort(s) }
 	stores = slices.DeleteFunc(stores, isCold)
 	slices.Reverse(stores)
 	return stores[:min(len(stores), sourcesMax)]
@@ -104,6 +104,9 @@ func (in Input) balanceLeaderLoad() *Operator {
 			for _, to := range targets {
 				if !relieves(in.leaderLoad(from), in.leaderLoad(to), r.Load.Total()) {
 					break
+				}
+				if !in.Rules.CanRelieve(from, to) {
+					continue
 				}
 				reason := fmt.Sprintf("load %d B/s, s%d serves %d B/s more than s%d",
 					r.Load.Total(), from.ID(), in.leaderLoad(from)-in.leaderLoad(to), to.ID())
@@ -128,7 +131,7 @@ func (in Input) balanceWriteLoad() *Operator {
 				if !relieves(in.writeLoad(from), in.writeLoad(to), r.Load.Writes()) {
 					break
 				}
-				if !in.canMovePeer(r, from.ID(), to.ID()) || in.hasJustLeft(r, to) {
+				if !in.Rules.CanRelieve(from, to) || !in.canMovePeer(r, from.ID(), to.ID()) || in.hasJustLeft(r, to) {
 					continue
 				}
 				reason := fmt.Sprintf("write load %d B/s, s%d applies %d B/s more than s%d",

@@ -209,9 +209,21 @@ func TestReturningStoreCostsNoNeedlessTransfer(t *testing.T) {
 	require.Less(t, deviation, float64(balancedPercent))
 }
 
+func TestAHandfulOfLeadersStaysTogether(t *testing.T) {
+	t.Parallel()
+	for regions, isSpread := range map[int]bool{5: false, 18: true} {
+		m := newProductionModel(t, 3, 0, regions)
+		m.kill(t, 1)
+		m.dead[1] = false
+		m.settle(t, func() {})
+		require.Equal(t, isSpread, m.store(1).Counts.Leaders > 0, "%d regions", regions)
+		require.LessOrEqual(t, max(m.store(2).Counts.Leaders, m.store(3).Counts.Leaders), m.store(1).Counts.Leaders+5)
+	}
+}
+
 func TestFailingTransfersAreNotRepeatedAtOnce(t *testing.T) {
 	t.Parallel()
-	const regions, ticks = 6, 60
+	const regions, ticks = 12, 60
 	m := newProductionModel(t, 3, 0, regions)
 	m.kill(t, 1)
 	m.dead[1] = false

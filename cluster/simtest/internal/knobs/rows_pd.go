@@ -107,6 +107,14 @@ func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
 				knob: newKnob(&k.racks, ifSet(&k.zones, maybe(2, between(1, 2)))),
 			},
 		}},
+		// The light traffic and the few leaders of a run would otherwise rarely be spread.
+		{id: 0xb0517, rows: []row{
+			{
+				name: "scheduling.busy-percent",
+				set:  "scheduling",
+				knob: newKnob(&p.Rules.BusyPercent, oneOf(0, 0, 0, 0, 20, 80)),
+			},
+		}},
 	}
 }
 
