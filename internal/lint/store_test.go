@@ -22,7 +22,7 @@ var storeComponents = map[string][]string{
 	"membership":  {"confchange*.go", "transfer.go"},
 	"merges":      {"merge*.go"},
 	"meter":       {"meter.go"},
-	"operations":  {"request.go", "read.go", "flow_control.go", "reclaim.go"},
+	"operations":  {"request.go", "read.go", "releases.go", "flow_control.go", "reclaim.go"},
 	"pacer":       {"pacing.go"},
 	"pdClient":    {"pd_*.go", "region_heartbeat.go"},
 	"quarantines": {"quarantine.go"},

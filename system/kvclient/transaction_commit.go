@@ -143,13 +143,13 @@ const ReleaseMax = region.BatchBytesMax / region.MaxKeySize
 
 // Release commits the locks of any number of transactions with one call per region, which is much
 // cheaper than a call per transaction. It visits the regions in sequence and stops at the first
-// error, or after the given time.
+// error, or after the given time. Each call may wait a few milliseconds for the region's next write.
 func (c *Client) Release(locks []Lock, limit time.Duration) error {
 	t := &Txn{o: c.newOp(readOp, "release locks", nil)}
 	t.o.deadline = t.o.start.Add(limit)
 	for part := range slices.Chunk(locks, ReleaseMax) {
-		// The request names the first lock's transaction directly, and the others in TxnInfos.
-		others := xslices.Map(part[1:], func(l Lock) *kvrpcpb.TxnInfo {
+		// Listing even a single transaction marks the request; see wire.IsRelease.
+		outcomes := xslices.Map(part, func(l Lock) *kvrpcpb.TxnInfo {
 			return &kvrpcpb.TxnInfo{Txn: l.start, Status: l.commit}
 		})
 		build := func(p regionCall) wire.Call {
@@ -158,7 +158,7 @@ func (c *Client) Release(locks []Lock, limit time.Duration) error {
 				Keys:          p.keys,
 				StartVersion:  part[0].start,
 				CommitVersion: part[0].commit,
-				TxnInfos:      others,
+				TxnInfos:      outcomes,
 			}
 		}
 		keys := xslices.Map(part, func(l Lock) []byte { return l.key })

@@ -178,6 +178,7 @@ func (s *pdClient) heartbeatStore() {
 		SenderVersions:  s.versionReport(),
 		SenderWatermark: s.watermarks.Durable(),
 		Watermarks:      s.watermarks.OfEach(s.finder.Members()),
+		BusyPercent:     uint32(s.busyPercent),
 		Body: &ordealpb.PDRequest_StoreHeartbeat{
 			StoreHeartbeat: &pdpb.StoreHeartbeatRequest{Header: s.header(), Stats: stats},
 		},

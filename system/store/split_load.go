@@ -26,9 +26,8 @@ import (
 // has most of its load.
 //
 // Unlike in TiKV, a busy region is not split unless it dominates its store, because more busy
-// regions on one store only make the batches of writes smaller. Even so, these splits cost
-// throughput if the stores share their CPUs. They are on by default because they let separate
-// machines share the work.
+// regions on one store only make the batches of writes smaller. For the same reason, the split waits
+// until PD finds this store short of processor time or disk, and another one with room.
 
 const (
 	// loadSamples is the number of keys in a sample.
@@ -153,10 +152,10 @@ func (s *splits) endLoadWindow() {
 		s.sampler.candidate = chooseLoadKey(previous.keys)
 		return
 	}
-	// If the split fails, the next window confirms the key again and retries.
+	// If the split fails or must wait, the next window confirms the key again and retries.
 	s.sampler.candidate = previous.candidate
 	keys := [][]byte{previous.candidate}
-	if s.cfg.checkSplitKeys(keys) == nil && s.requestSplit(p, keys, s.cfg.RightDerive, nil) == nil {
+	if s.pd.allowsLoadSplits() && s.cfg.checkSplitKeys(keys) == nil && s.requestSplit(p, keys, s.cfg.RightDerive, nil) == nil {
 		s.store().recordPeerState(p, stateSplitByLoad)
 	}
 }
