@@ -22,18 +22,17 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// authorize returns a PermissionDenied error if the caller lacks the required role. Without TLS,
-// every call is allowed.
-func authorize(ctx context.Context, needs secure.Role) error {
-	remote, _ := peer.FromContext(ctx)
-	if remote == nil {
-		return nil
+// authorize returns a PermissionDenied error if the caller lacks the required role.
+func authorize(ctx context.Context, needs secure.Role) error { return checkRole(roleOf(ctx), needs) }
+
+// roleOf returns the role of a caller. Without TLS, that is the highest one.
+func roleOf(ctx context.Context) secure.Role {
+	if remote, ok := peer.FromContext(ctx); ok {
+		if tlsInfo, ok := remote.AuthInfo.(credentials.TLSInfo); ok {
+			return secure.RoleOf(&tlsInfo.State)
+		}
 	}
-	tlsInfo, ok := remote.AuthInfo.(credentials.TLSInfo)
-	if !ok {
-		return nil
-	}
-	return checkRole(secure.RoleOf(&tlsInfo.State), needs)
+	return secure.Node
 }
 
 // checkRole returns a PermissionDenied error unless granted includes required. Roles are ordered,

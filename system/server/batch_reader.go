@@ -11,12 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/kv/proto/tikvpb"
-	"ordeal/internal/kv/proto/wire"
-	"ordeal/system/tikvrpc"
 )
 
 // TiKV's client puts up to 128 calls into a message, whatever their sizes, and the longer it has to
@@ -51,12 +48,8 @@ var (
 
 // batchReader receives the messages of a BatchCommands stream, and starts their calls.
 type batchReader struct {
-	store     *tikvrpc.Store
-	stream    *stream
-	responses *responseQueue
-	reads     *readWindow
-	// starter is the argument of StartBatched.
-	starter tikvrpc.Starter
+	*dispatcher
+	stream *stream
 	// ids is reused for the IDs of each message.
 	ids []uint64
 	// early holds the calls of the current message that have started without an ID, by position.
@@ -93,7 +86,7 @@ func (r *batchReader) dropEarly() {
 // serveMessage reads a message of a given size, and starts its calls.
 func (r *batchReader) serveMessage(ctx context.Context, size int) error {
 	if size <= streamWindowBytes {
-		encoded, err := r.stream.readSmall()
+		encoded, err := r.stream.conn.readSmall(r.stream, size)
 		if err != nil {
 			return err
 		}
@@ -201,11 +194,13 @@ func (r *batchReader) startEarly(ctx context.Context, in io.Reader, f field, pos
 		return err
 	}
 	r.early[position] = &batchedCall{memory: memory}
-	return r.start(r.early[position], encoded[f.headerBytes:])
+	defer r.batch.End()
+	return r.start(r.early[position], encoded[f.headerBytes:], &tikvpb.BatchCommandsRequest_Request{})
 }
 
 // startAll starts the calls of an encoded message in order, except for the early ones.
 func (r *batchReader) startAll(ctx context.Context, message []byte) error {
+	defer r.batch.End()
 	ids, err := appendRequestIDs(r.ids[:0], message)
 	if err != nil {
 		return err
@@ -224,52 +219,18 @@ func (r *batchReader) startAll(ctx context.Context, message []byte) error {
 			continue
 		}
 		if r.early[position] == nil {
-			memory, err := r.stream.conn.admitCall(ctx, len(encoded), betweenCalls)
+			memory, err := r.stream.conn.admitCall(ctx, len(encoded), r.pause())
 			if err != nil {
 				return err
 			}
-			if err := r.start(&batchedCall{memory: memory, id: ids[position], hasID: true}, encoded); err != nil {
+			c := &batchedCall{memory: memory, id: ids[position], hasID: true}
+			if err := r.start(c, encoded, &tikvpb.BatchCommandsRequest_Request{}); err != nil {
 				return err
 			}
 		}
 		position++
 	}
 	r.early = nil
-	return nil
-}
-
-// start decodes and starts an admitted call. It skips the call if the stream is ending.
-func (r *batchReader) start(c *batchedCall, encoded []byte) error {
-	req := &tikvpb.BatchCommandsRequest_Request{}
-	err := c.memory.decode(encoded, req, betweenCalls)
-	if err == nil {
-		err = c.memory.prepare(wire.Inner(req), r.reads, betweenCalls)
-	}
-	if refusal := refuseUndecoded(encoded, err); refusal != nil && r.responses.begin() {
-		r.responses.setResponse(c, refusal)
-		return nil
-	}
-	if err != nil || !r.responses.begin() {
-		c.memory.release()
-		return err
-	}
-	r.store.StartBatched(c.memory, req, r.starter, func(resp proto.Message) { r.responses.setResponse(c, resp) })
-	return nil
-}
-
-// refuseUndecoded returns the response to an encoded call if err is tooManyElements. It returns nil for
-// any other error, and for a call of an unknown kind.
-func refuseUndecoded(encoded []byte, err error) proto.Message {
-	if _, isTooLong := errors.AsType[tooManyElements](err); !isTooLong {
-		return nil
-	}
-	req := (&tikvpb.BatchCommandsRequest_Request{}).ProtoReflect()
-	number, _, _ := protowire.ConsumeTag(encoded)
-	if kind := req.Descriptor().Fields().ByNumber(number); kind != nil && kind.Message() != nil {
-		if call, isCall := req.NewField(kind).Message().Interface().(wire.Call); isCall {
-			return wire.Reject(call, nil, err.Error())
-		}
-	}
 	return nil
 }
 

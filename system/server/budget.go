@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/world/real"
 )
 
 // One budget covers a node's calls and HTTP requests, from before a request is read until its
@@ -18,7 +19,7 @@ import (
 // never the node's actor.
 //
 // Rejecting the excess would not bound the memory, because a rejected request has already been
-// read, and comes again. Without memory, the server instead stops reading the stream, and HTTP/2's
+// read, and comes again. Without memory, the server instead stops reading the stream, and
 // flow control stops the client. The fixed window of a stream limits the rate of small messages
 // from distant clients.
 //
@@ -183,6 +184,8 @@ type pause struct {
 	// receivedBytes bounds the data that the stream holds meanwhile, outside of any claim.
 	receivedBytes int
 	timeout       time.Duration
+	// batch, if not nil, holds the calls that the stream has started. It must end before the wait.
+	batch *real.Batch
 }
 
 // tryHold counts memory outside of any claim, unless there is too much, and reports whether it did.
@@ -207,6 +210,9 @@ func (c *connBudget) unhold(bytes int) {
 func (c *connBudget) admit(ctx context.Context, memory *claim, bytes int, p pause) error {
 	if memory.tryResize(bytes) {
 		return nil
+	}
+	if p.batch != nil {
+		p.batch.End()
 	}
 	if !c.tryHold(p.receivedBytes) {
 		return errOverloaded

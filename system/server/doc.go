@@ -1,6 +1,6 @@
 // Package server serves a node's clients with TiKV's protocol.
 //
-// One port serves both gRPC and HTTP. A store provides the tikvpb.Tikv service with the raw or the
+// One port serves gRPC, HTTP, and the frames of package system/client. A store provides the tikvpb.Tikv service with the raw or the
 // transactional API, as unary calls and on a BatchCommands stream. A PD member provides pdpb.PD and
 // the part of PD's HTTP API that tools use. Both provide grpc.health.v1. Unsupported calls fail
 // with UNIMPLEMENTED and an explanation. Traffic between nodes uses a separate port and the framing

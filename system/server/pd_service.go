@@ -53,7 +53,7 @@ func (svc *pdService) register(r grpc.ServiceRegistrar, stopping <-chan struct{}
 		unary("UpdateServiceGCSafePoint", svc.updateServiceGCSafePoint),
 		unary("SetGCBarrier", svc.setGCBarrier),
 		unary("DeleteGCBarrier", svc.deleteGCBarrier),
-		sequential("Tso", stopping, forwardingHandler[*pdpb.TsoRequest, *pdpb.TsoResponse](svc)),
+		sequential("Tso", stopping, svc.timestamp),
 		sequential("QueryRegion", stopping, svc.queryRegion))
 	svc.registerEtcd(r)
 }

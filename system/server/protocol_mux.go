@@ -6,12 +6,14 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
+	"ordeal/internal/kv/multiplex"
 	"ordeal/internal/socket"
 	"ordeal/world/real"
 )
@@ -23,8 +25,8 @@ const preface = "PRI "
 // acceptRetryDelay is the delay after a failed Accept.
 const acceptRetryDelay = 10 * time.Millisecond
 
-// protocolMux accepts the connections of one port and dispatches them to the gRPC or the HTTP
-// server.
+// protocolMux accepts the connections of one port and dispatches them to the server of gRPC, of
+// frames or of HTTP.
 type protocolMux struct {
 	// ln is the port. Closing it ends run.
 	ln net.Listener
@@ -38,10 +40,13 @@ type protocolMux struct {
 	limiter *real.ConnLimiter
 	// budget is the memory for the calls of all connections.
 	budget *budget
+	// frames serves the connections of package system/client.
+	frames *frameServer
 }
 
-func newProtocolMux(ln net.Listener, connsMax int, budget *budget) *protocolMux {
+func newProtocolMux(ln net.Listener, connsMax int, budget *budget, frames *frameServer) *protocolMux {
 	return &protocolMux{
+		frames:  frames,
 		ln:      ln,
 		rpc:     newMuxListener(ln),
 		web:     newMuxListener(ln),
@@ -71,6 +76,7 @@ func (m *protocolMux) run() error {
 			continue
 		}
 		accepted := &conn{Conn: socket.Wrap(c), limited: limited, protect: sync.OnceFunc(limited.MarkActive)}
+		accepted.socket, _ = accepted.Conn.(*socket.Conn)
 		// Closing the socket makes its server close accepted. Closing TLS would wait for the
 		// client.
 		accepted.budget = m.budget.connect(func() { c.Close() })
@@ -92,6 +98,10 @@ func (m *protocolMux) dispatch(c *conn) {
 		c.protect() // its certificate is valid
 	}
 	c.peeked = first
+	if strings.HasPrefix(multiplex.Hello, string(first)) && c.socket != nil {
+		m.frames.serve(c)
+		return
+	}
 	to := m.web
 	if string(first) == preface {
 		to = m.rpc
@@ -128,6 +138,8 @@ func (m *protocolMux) readFirstBytes(c *conn) ([]byte, error) {
 // conn is a connection whose first bytes have been read.
 type conn struct {
 	net.Conn
+	// socket is below any encryption. It is nil unless the connection uses TCP.
+	socket *socket.Conn
 	// peeked holds the bytes that identified the protocol. Read returns them first.
 	peeked []byte
 	// state is the TLS state, or nil for an unencrypted connection.

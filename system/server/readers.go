@@ -31,27 +31,19 @@ type snapshotRead interface {
 	GetVersion() uint64
 }
 
-// starterFor returns the function that starts the calls of a stream's client. It does not check for
-// the role administer, which no call of BatchCommands needs.
-func (s *store) starterFor(ctx context.Context) tikvrpc.Starter {
-	if authorize(ctx, secure.Write) == nil {
-		return s.rpc.Start
+// starterFor returns the function that starts the calls of a stream's client. A call that its role does not
+// allow is rejected by itself, so that the stream can continue.
+func (s *store) starterFor(client context.Context) tikvrpc.Starter {
+	role := roleOf(client)
+	return func(ctx context.Context, req wire.Call, callback func(proto.Message)) {
+		if err := checkRole(role, requiredRole(req)); err != nil {
+			callback(wire.Reject(req, nil, status.Convert(err).Message()))
+		} else if read, ok := req.(snapshotRead); ok && role < secure.Write {
+			s.readPastLocks(ctx, read, time.Now().Add(tikvrpc.CallTimeout), callback)
+		} else {
+			s.rpc.Start(ctx, req, callback)
+		}
 	}
-	return s.startForReader
-}
-
-// startForReader starts a call of a client that may not write. A call that its role does not allow
-// is rejected by itself, so that a stream can continue.
-func (s *store) startForReader(ctx context.Context, req wire.Call, callback func(proto.Message)) {
-	if err := authorize(ctx, requiredRole(req)); err != nil {
-		callback(wire.Reject(req, nil, status.Convert(err).Message()))
-		return
-	}
-	if read, ok := req.(snapshotRead); ok {
-		s.readPastLocks(ctx, read, time.Now().Add(tikvrpc.CallTimeout), callback)
-		return
-	}
-	s.rpc.Start(ctx, req, callback)
 }
 
 // readPastLocks repeats a read until no lock blocks it. After the deadline, it responds with

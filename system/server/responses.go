@@ -29,11 +29,9 @@ const (
 	mediumResponseBytes = 2 << 20
 	// partBytes is the size of the largest reply of the store to one part of a read.
 	partBytes = region.ScanBytesMax + region.MaxValueSize
-	// scanDepositBytes is reserved before a scan runs, which bounds the number of concurrent scans.
+	// scanDepositBytes is reserved before a scan runs, which bounds the number of concurrent scans. A short
+	// read needs none if its client's last response was small, so it does not delay small transactions.
 	scanDepositBytes = 512 << 10
-	// smallBatchKeysMax is the number of keys that a batch get or a scan may read without that deposit,
-	// if its client's last response was small. The deposit thus does not delay small transactions.
-	smallBatchKeysMax = 16
 	// discountMax is the highest factor by which a write reserves less than it could return.
 	discountMax = 16
 	// regionBytes bounds a region in a response of PD, which may list both of its keys twice.
@@ -171,15 +169,26 @@ func (*host) Scan(ctx context.Context, req wire.Call, read func(tikvrpc.Reserve)
 	return wire.Reject(req, region.ServerIsBusy(noResponseMemory), "")
 }
 
-// readsFewKeys reports whether a batch get or a scan returns at most smallBatchKeysMax values.
+// ExpectsLittle implements tikvrpc.Host.
+func (*host) ExpectsLittle(ctx context.Context, _ wire.Call) bool {
+	return callOf(ctx).window.hasGrown()
+}
+
+// TryCover implements tikvrpc.Host.
+func (*host) TryCover(ctx context.Context, resp proto.Message) bool {
+	size := wire.Footprint(resp)
+	return size <= callBytes || (size <= mediumResponseBytes && callOf(ctx).response.tryResize(size))
+}
+
+// readsFewKeys reports whether a batch get or a scan returns at most tikvrpc.FewKeys values.
 func readsFewKeys(req wire.Call) bool {
 	switch r := req.(type) {
 	case interface{ GetKeys() [][]byte }:
-		return len(r.GetKeys()) <= smallBatchKeysMax
+		return len(r.GetKeys()) <= tikvrpc.FewKeys
 	case *kvrpcpb.RawScanRequest:
-		return r.GetLimit() <= smallBatchKeysMax
+		return r.GetLimit() <= tikvrpc.FewKeys
 	case *kvrpcpb.ScanRequest:
-		return r.GetLimit() <= smallBatchKeysMax
+		return r.GetLimit() <= tikvrpc.FewKeys
 	}
 	return false
 }

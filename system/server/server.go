@@ -114,6 +114,9 @@ type Server struct {
 	cfg Config
 	// rpc serves the connections that start with the HTTP/2 preface.
 	rpc *grpc.Server
+	// frames serves those that start with a hello frame, until closeFrames is called.
+	frames      frameServer
+	closeFrames context.CancelFunc
 	// web serves all other connections of the same port.
 	web *http.Server
 	// health implements gRPC's health service, which reports NOT_SERVING once Stop is called.
@@ -166,13 +169,18 @@ func New(cfg Config) (*Server, error) {
 		pages.Handle("/", cfg.HTTP)
 	}
 	pd := newPDService(cfg)
+	s.frames.cfg, s.frames.stopping = cfg, s.stopping.Done()
+	s.frames.stopped, s.closeFrames = context.WithCancel(context.Background())
 	if cfg.IsStore {
-		newStore(cfg, s.stopping.Done()).register(s.rpc)
+		store := newStore(cfg, s.stopping.Done())
+		store.register(s.rpc)
+		s.frames.handlerFor = store.handlerFor
 		// The buttons on the cluster page, which every node serves, add operators.
 		pages.HandleFunc(addOperatorRoute, pd.jsonHandler(pd.addOperator))
 	} else {
 		pd.register(s.rpc, s.stopping.Done())
 		pd.registerHTTP(pages)
+		s.frames.handlerFor = func(context.Context) handler { return pd.handleTimestamp }
 	}
 	s.web = &http.Server{
 		Handler:           cfg.withAccessControl(withBudget(pages)),
@@ -193,7 +201,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	if err := s.cfg.checkListenAddr(ln.Addr()); err != nil {
 		return errors.Join(err, ln.Close())
 	}
-	mux := newProtocolMux(ln, s.cfg.ConnsMax, s.budget)
+	mux := newProtocolMux(ln, s.cfg.ConnsMax, s.budget, &s.frames)
 	if s.cfg.Identity != nil {
 		mux.tls = s.cfg.Identity.Server()
 	}
@@ -218,10 +226,12 @@ func (s *Server) Stop() {
 	s.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
+	context.AfterFunc(ctx, s.closeFrames)
 
 	stopped := make(chan struct{})
 	go func() {
 		s.rpc.GracefulStop()
+		s.frames.wait()
 		close(stopped)
 	}()
 	_ = s.web.Shutdown(ctx) // connections still open after stopTimeout are closed below

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -109,46 +110,48 @@ func readBytes(r io.Reader, n int) ([]byte, error) {
 	return b, err
 }
 
-// readSmall returns the current message, which must be small. It is read before it is admitted, so
-// that a client that sends it slowly holds no claim.
-func (s *stream) readSmall() ([]byte, error) {
-	if !s.conn.tryHold(2 * s.unread) { // gRPC has a copy
+// readSmall returns the next bytes of r, of which there are at most streamWindowBytes. They are read before
+// they are admitted, so that a client that sends them slowly holds no claim.
+func (c *connBudget) readSmall(r io.Reader, size int) ([]byte, error) {
+	if !c.tryHold(2 * size) { // r has a copy
 		return nil, errOverloaded
 	}
-	defer s.conn.unhold(2 * s.unread)
-	return readBytes(s, s.unread)
+	defer c.unhold(2 * size)
+	return readBytes(r, size)
+}
+
+// readCall admits and reads a request of a given size. The call must be released unless there is an error.
+func (c *connBudget) readCall(ctx context.Context, r io.Reader, size int, p pause) (_ *call, encoded []byte, err error) {
+	isSmall := size <= streamWindowBytes
+	if isSmall {
+		encoded, err = c.readSmall(r, size)
+	} else {
+		err = c.awaitReader(ctx, p)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	admitted, err := c.admitCall(ctx, size, p)
+	if err == nil && !isSmall {
+		if encoded, err = readBytes(r, size); err != nil {
+			admitted.release()
+		}
+	}
+	return admitted, encoded, err
 }
 
 // receive admits the next message as a call, and decodes it into req.
 func (s *stream) receive(req proto.Message, bytesMax int) (*call, error) {
-	ctx := s.rpc.Context()
 	size, err := s.nextMessage(bytesMax)
 	if err != nil {
 		return nil, err
 	}
-	isSmall := size <= streamWindowBytes
 	wait := pause{receivedBytes: min(size, streamWindowBytes), timeout: untilStreamEnds}
-	var encoded []byte
-	if isSmall {
-		encoded, err = s.readSmall()
-	} else {
-		err = s.conn.awaitReader(ctx, wait)
-	}
+	c, encoded, err := s.conn.readCall(s.rpc.Context(), s, size, wait)
 	if err != nil {
 		return nil, err
 	}
-
-	c, err := s.conn.admitCall(ctx, size, wait)
-	if err != nil {
-		return nil, err
-	}
-	if !isSmall {
-		encoded, err = readBytes(s, size)
-	}
-	if err == nil {
-		err = c.decode(encoded, req, wait)
-	}
-	if err == nil {
+	if err = c.decode(encoded, req, wait); err == nil {
 		err = c.prepare(req, s.conn.unaryReads, wait)
 	}
 	if err != nil {

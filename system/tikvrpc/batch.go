@@ -33,11 +33,14 @@ type BatchResponse struct {
 // Starter wraps [Store.Start], for example to check the role of a client.
 type Starter func(ctx context.Context, req wire.Call, callback func(proto.Message))
 
-// StartBatched is like Start for an element of a BatchCommands message. If start is not nil, it
-// takes the place of Start.
-func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsRequest_Request,
-	start Starter, done func(proto.Message)) {
-	switch call := wire.Inner(one).(type) {
+// StartBatched is like Start for an element of a BatchCommands message, or its content. If start is not nil,
+// it takes the place of Start.
+func (s *Store) StartBatched(ctx context.Context, req proto.Message, start Starter, done func(proto.Message)) {
+	one, isWrapped := req.(*tikvpb.BatchCommandsRequest_Request)
+	if isWrapped {
+		req = wire.Inner(one)
+	}
+	switch call := req.(type) {
 	case *tikvpb.BatchCommandsEmptyRequest:
 		done(&tikvpb.BatchCommandsEmptyResponse{TestId: call.GetTestId()})
 	case *kvrpcpb.GetHealthFeedbackRequest:

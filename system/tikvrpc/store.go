@@ -1,6 +1,7 @@
 package tikvrpc
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,10 @@ type Host interface {
 	// Scan runs a read whose response may be large, once enough memory is available. It may run the
 	// read several times.
 	Scan(ctx context.Context, req wire.Call, scan func(Reserve) proto.Message) proto.Message
+	// ExpectsLittle reports whether such a read should first be tried as one request, without Scan.
+	ExpectsLittle(ctx context.Context, req wire.Call) bool
+	// TryCover charges the response of that attempt to the call, and reports whether there was memory for it.
+	TryCover(ctx context.Context, resp proto.Message) bool
 }
 
 // Signal wakes one function that was started with Host.Go.
@@ -118,8 +123,14 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 			r.Secondaries = nil // TiKV's Rust client lists all keys of the transaction in any case
 		}
 		s.send(ctx, r, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })
-	case *kvrpcpb.ResolveLockRequest, *kvrpcpb.SplitRegionRequest, *kvrpcpb.PessimisticLockRequest,
-		*kvrpcpb.PessimisticRollbackRequest, *kvrpcpb.DeleteRangeRequest:
+	case *kvrpcpb.ResolveLockRequest:
+		if len(r.GetKeys()) > 0 {
+			s.send(ctx, r, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })
+		} else {
+			s.Host.Go(func() { callback(s.resolveLock(ctx, r)) })
+		}
+	case *kvrpcpb.SplitRegionRequest, *kvrpcpb.PessimisticLockRequest, *kvrpcpb.PessimisticRollbackRequest,
+		*kvrpcpb.DeleteRangeRequest:
 		s.Host.Go(func() { callback(s.executeInParts(ctx, req)) })
 	default:
 		s.send(ctx, req, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })
@@ -127,14 +138,40 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 }
 
 // startScan runs a read whose response may be large in the background, subject to the host's memory
-// limits, and passes the response to callback.
+// limits, and passes the response to callback. A short read first tries to do without the background, which
+// costs more than its keys.
 func (s *Store) startScan(
 	ctx context.Context, req wire.Call, callback func(proto.Message), scan func(Reserve) proto.Message,
 ) {
-	s.Host.Go(func() {
-		resp := s.Host.Scan(ctx, req, scan)
-		callback(resp)
+	inParts := func() { s.Host.Go(func() { callback(s.Host.Scan(ctx, req, scan)) }) }
+	if !fitsOneRequest(req) || !s.Host.ExpectsLittle(ctx, req) {
+		inParts()
+		return
+	}
+	s.send(ctx, req, func(resp *ordealpb.Response) {
+		raw, _ := req.(*kvrpcpb.RawScanRequest)
+		isWhole := !resp.GetMore() || (raw != nil && len(resp.GetScan().GetKvs()) == int(raw.GetLimit()))
+		if body := wire.Inner(resp); isWhole && resp.GetError() == "" && s.Host.TryCover(ctx, body) {
+			callback(body)
+		} else {
+			inParts()
+		}
 	})
+}
+
+// FewKeys is the number of keys up to which a scan or a batch get counts as short.
+const FewKeys = 16
+
+// fitsOneRequest reports whether a read is short, and the store can take it as it is.
+func fitsOneRequest(req wire.Call) bool {
+	switch r := req.(type) {
+	case *kvrpcpb.RawScanRequest:
+		start, end := scanBounds(r)
+		return r.GetLimit() > 0 && r.GetLimit() <= FewKeys && (len(end) == 0 || bytes.Compare(start, end) < 0)
+	case *kvrpcpb.BatchGetRequest:
+		return len(r.GetKeys()) <= FewKeys && len(withoutRepetitions(slices.Clone(r.GetKeys()))) == len(r.GetKeys())
+	}
+	return false
 }
 
 // send passes one call to the store's actor, by reference. The caller may modify the call again

@@ -85,8 +85,6 @@ func ReserveNothing(int) *errorpb.Error { return nil }
 // an unsupported call type.
 func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message {
 	switch r := req.(type) {
-	case *kvrpcpb.ResolveLockRequest:
-		return s.resolveLock(ctx, r)
 	case *kvrpcpb.SplitRegionRequest:
 		return s.splitRegion(ctx, r)
 	case *kvrpcpb.PessimisticLockRequest:
@@ -159,13 +157,9 @@ func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest, rese
 	return fnErr
 }
 
-// resolveLock resolves the locks of the given transactions, either on the request's keys or in the
-// whole region. Resolving a whole region is not atomic: after an error, other batches may be
-// resolved.
+// resolveLock resolves the locks of the given transactions in the whole region. That is not atomic: after
+// an error, other batches may be resolved.
 func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
-	if len(req.GetKeys()) > 0 {
-		return s.sendAndWait(ctx, req).GetTxn().GetResolveLock()
-	}
 	if err := mvcc.CheckTimestamps(req); err != nil {
 		return wire.Reject(req, nil, err.Error()).(*kvrpcpb.ResolveLockResponse)
 	}

@@ -7,8 +7,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/framing"
 	"ordeal/internal/kv/proto/tikvpb"
 	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -26,6 +28,8 @@ const (
 // waiting for responses. The zero value is ready to use. It is not safe for concurrent use, and
 // cannot be reused after End.
 type Calls struct {
+	// IsFramed replaces the messages of BatchCommands by sequences of frames; see frames.go.
+	IsFramed bool
 	// lastID is the ID of the most recent call.
 	lastID uint64
 	// unsent are the encoded messages. Calls are encoded when added, so that a caller that gives up
@@ -77,10 +81,14 @@ func (c *Calls) Add(call wire.Call, from Caller) (id uint64, err error) {
 	if needed := wire.Size(call) + callOverheadBytes; cap(*last)-len(*last) < needed {
 		*last = slices.Grow(*last, max(needed, 2*len(*last))) // append grows large slices by only 25%
 	}
-	*last = wire.Append(*last, &tikvpb.BatchCommandsRequest{
-		Requests:   []*tikvpb.BatchCommandsRequest_Request{wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, call)},
-		RequestIds: []uint64{c.lastID},
-	})
+	if c.IsFramed {
+		*last = AppendFrame(*last, framing.Request, c.lastID, call)
+	} else {
+		*last = wire.Append(*last, &tikvpb.BatchCommandsRequest{
+			Requests:   []*tikvpb.BatchCommandsRequest_Request{wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, call)},
+			RequestIds: []uint64{c.lastID},
+		})
+	}
 	c.waiting[c.lastID] = waiter{Caller: from, round: c.rounds}
 	return c.lastID, nil
 }
@@ -104,6 +112,12 @@ func (c *Calls) Receive(batch *tikvpb.BatchCommandsResponse) {
 		c.complete(ids[i], wire.Inner(responses[i]), nil)
 	}
 }
+
+// Respond delivers one response to its caller.
+func (c *Calls) Respond(id uint64, resp proto.Message) { c.complete(id, resp, nil) }
+
+// UnsentBytes returns the size of the messages that Take would return.
+func (c *Calls) UnsentBytes() int { return xslices.Sum(c.unsent, func(m []byte) int { return len(m) }) }
 
 // Abandon fails a call with world.ErrTimeout, unless it has already completed.
 func (c *Calls) Abandon(id uint64) { c.complete(id, nil, world.ErrTimeout) }

@@ -158,3 +158,9 @@ func (h host) IsOtherCluster(id uint64) bool { return id != 0 && id != h.Cluster
 func (h host) Scan(_ context.Context, _ wire.Call, scan func(tikvrpc.Reserve) proto.Message) proto.Message {
 	return scan(tikvrpc.ReserveNothing)
 }
+
+// ExpectsLittle implements tikvrpc.Host.
+func (host) ExpectsLittle(context.Context, wire.Call) bool { return true }
+
+// TryCover implements tikvrpc.Host.
+func (host) TryCover(context.Context, proto.Message) bool { return true }

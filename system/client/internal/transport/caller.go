@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ordeal/internal/kv/multiplex"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/internal/kv/proto/tikvpb"
@@ -23,7 +24,7 @@ import (
 	"ordeal/world"
 )
 
-// Caller implements kvclient.Caller over gRPC, for one operation at a time.
+// Caller implements kvclient.Caller, for one operation at a time.
 type Caller struct {
 	net  *Network
 	rand *rand.Rand
@@ -82,7 +83,7 @@ func (c *Caller) Sleep(d time.Duration) {
 	case <-time.After(d):
 		return
 	case <-c.ctx.Done():
-	case <-c.net.done:
+	case <-c.net.ctx.Done():
 	}
 	c.expire()
 	c.skipped += d
@@ -127,7 +128,7 @@ func isRejection(err error) bool {
 // CallStore implements kvclient.Caller.
 func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	if kvclient.IsUnrepeatable(call) {
-		s, err := c.net.stream(to.Node)
+		s, err := c.net.stream(to.Node, nil /* call */) // the stream of the probes
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", world.ErrRefused, err)
 		}
@@ -135,13 +136,17 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 			return nil, err
 		}
 	}
-	if !multiplex.IsUnary(call) {
-		if !new(tikvpb.BatchCommandsRequest_Request).SetContent(call) {
-			return nil, unsupportedError(call)
-		}
+	if !multiplex.IsUnary(call) && !new(tikvpb.BatchCommandsRequest_Request).SetContent(call) {
+		return nil, unsupportedError(call)
+	}
+	// Only a unary call stops when its caller gives up.
+	if _, mustStop := call.(*kvrpcpb.DeleteRangeRequest); !mustStop {
+		began := c.Now()
 		calls := []kvclient.StoreCall{{To: to, Call: call}}
-		c.CallStores(calls, timeout)
-		return calls[0].Response, calls[0].Err
+		if c.CallStores(calls, timeout); calls[0].Err != errNeedsUnary {
+			return calls[0].Response, calls[0].Err
+		}
+		timeout -= c.Now().Sub(began)
 	}
 	call.GetContext().ClusterId = c.net.clusterID.Load()
 

@@ -1,5 +1,8 @@
-// Package transport carries the calls of a client.Client over gRPC. A Network holds the
+// Package transport carries the calls of a client.Client to the nodes. A Network holds the
 // connections, and each concurrent operation uses them through its own Caller.
+//
+// Calls to stores and requests for timestamps travel in frames; see package multiplex. gRPC carries the
+// others, and all calls to a node that does not accept frames.
 package transport
 
 import (
@@ -18,8 +21,11 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
+	"ordeal/internal/kv/multiplex"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/socket"
 	"ordeal/internal/xslices"
 	"ordeal/system/internal/pdleader"
@@ -40,6 +46,8 @@ const (
 	windowBytes = 16 << 20
 	// bufferBytes is the size of the largest read or write of a connection.
 	bufferBytes = 128 << 10
+	// targetPrefix makes gRPC dial an address as it is.
+	targetPrefix = "passthrough:///"
 	// firstPDNode is the first node ID assigned to PD addresses. Store IDs start at 1.
 	firstPDNode world.NodeID = 1 << 62
 )
@@ -55,8 +63,13 @@ type Network struct {
 	refreshes sync.WaitGroup
 	// clusterID is sent with each request. Unless configured, it is 0 until PD first responds.
 	clusterID atomic.Uint64
-	// done is closed by Close.
-	done chan struct{}
+	// secure is nil if the connections are not encrypted.
+	secure *tls.Config
+	// waiting counts the callers that wait for stores.
+	waiting atomic.Int32
+	// ctx is canceled by Close.
+	ctx    context.Context
+	cancel context.CancelFunc
 
 	// mu guards the fields below.
 	mu     sync.Mutex
@@ -66,10 +79,16 @@ type Network struct {
 	addrs map[world.NodeID]string
 	// conns is keyed by address, so a store that has moved gets a new connection.
 	conns map[string]*grpc.ClientConn
-	// streams holds the latest BatchCommands stream of each connection, which may have ended.
-	streams    map[*grpc.ClientConn]*stream
+	// streams holds the latest stream of each lane, which may have ended.
+	streams    map[lane]*stream
 	timestamps map[world.NodeID]*timestampBatcher
 	members    members
+}
+
+// lane identifies a stream to a store. Large calls have one of their own, so that they do not delay others.
+type lane struct {
+	conn   *grpc.ClientConn
+	isBulk bool
 }
 
 // New returns a Network for the cluster with these PD members. If clusterID is 0, the first
@@ -83,10 +102,10 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 	delays.BaseDelay, delays.MaxDelay = reconnectDelayMin, kvclient.ReconnectDelayMax
 	n := &Network{
 		startTime:  time.Now(),
-		done:       make(chan struct{}),
+		secure:     secure,
 		addrs:      map[world.NodeID]string{},
 		conns:      map[string]*grpc.ClientConn{},
-		streams:    map[*grpc.ClientConn]*stream{},
+		streams:    map[lane]*stream{},
 		timestamps: map[world.NodeID]*timestampBatcher{},
 		options: []grpc.DialOption{
 			// Only package kvclient may retry, since it knows which calls are safe to repeat.
@@ -103,6 +122,7 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		},
 	}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.clusterID.Store(clusterID)
 	n.members.configured = xslices.Map(pdMembers, n.pdMember)
 	n.members.finder = pdleader.New(n.members.configured)
@@ -143,7 +163,7 @@ func (n *Network) conn(id world.NodeID) (*grpc.ClientConn, error) {
 	if at == "" {
 		return nil, fmt.Errorf("store %d has no client address", id)
 	}
-	c, err := grpc.NewClient("passthrough:///"+at, n.options...)
+	c, err := grpc.NewClient(targetPrefix+at, n.options...)
 	if err != nil {
 		return nil, err
 	}
@@ -151,19 +171,21 @@ func (n *Network) conn(id world.NodeID) (*grpc.ClientConn, error) {
 	return c, nil
 }
 
-// stream returns the stream to a store, opening a new one if the previous stream has ended.
-func (n *Network) stream(id world.NodeID) (*stream, error) {
+// stream returns the stream for a call to a store, opening a new one if the previous stream has ended.
+func (n *Network) stream(id world.NodeID, call wire.Call) (*stream, error) {
 	conn, err := n.conn(id)
 	if err != nil {
 		return nil, err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := n.streams[conn]
+	_, isSwap := call.(*kvrpcpb.RawCASRequest)
+	l := lane{conn: conn, isBulk: multiplex.IsUnary(call) && !isSwap}
+	s := n.streams[l]
 	if s == nil || s.isEnded() {
 		s = newStream()
-		n.streams[conn] = s
-		go s.run(conn)
+		n.streams[l] = s
+		go s.run(n, conn)
 	}
 	return s, nil
 }
@@ -173,7 +195,7 @@ func (n *Network) timestampBatcherFor(id world.NodeID) *timestampBatcher {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.timestamps[id] == nil {
-		n.timestamps[id] = &timestampBatcher{storeLatency: &n.storeLatency}
+		n.timestamps[id] = &timestampBatcher{net: n}
 	}
 	return n.timestamps[id]
 }
@@ -196,10 +218,8 @@ func (n *Network) Close() error {
 	defer n.refreshes.Wait() // closing the connections ends the refreshes
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.closed {
-		n.closed = true
-		close(n.done)
-	}
+	n.closed = true
+	n.cancel()
 	var errs []error
 	for at, c := range n.conns {
 		errs = append(errs, c.Close())

@@ -14,7 +14,7 @@ func TestBackoffAdvancesTimeAfterContextEnds(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithDeadline(context.Background(), time.Now())
 	defer cancel()
-	c := &Caller{net: &Network{startTime: time.Now()}}
+	c := &Caller{net: &Network{startTime: time.Now(), ctx: t.Context()}}
 	c.Begin(ctx)
 	c.Sleep(time.Hour)
 	before := c.Now()

@@ -2,8 +2,11 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,8 +23,14 @@ import (
 	"ordeal/world"
 )
 
-// stream carries batched calls to one store over BatchCommands. It is not reused after an error.
+// releaseHoldMax bounds the time for which a release of locks waits for another call to share its write.
+const releaseHoldMax = 2 * time.Millisecond
+
+// stream carries batched calls to one store, in frames or over BatchCommands. It is not reused after an error.
 type stream struct {
+	// frames is nil unless the stream has opened a connection of frames. writing is held during its writes.
+	frames   *frameConn
+	writing  sync.Mutex
 	created  time.Time
 	liveness kvclient.Liveness
 	// opened is closed once the stream has opened or failed.
@@ -31,9 +40,12 @@ type stream struct {
 	// isShared is set if several calls were pending at the last response.
 	isShared atomic.Bool
 
-	// mu guards calls.
+	// mu guards the following fields.
 	mu    sync.Mutex
 	calls multiplex.Calls
+	// hold runs while all unsent calls are releases, and then wakes the sender.
+	hold      *time.Timer
+	isHolding bool
 }
 
 // now returns the time on the clock of s.liveness.
@@ -54,7 +66,10 @@ type batchResponse struct {
 }
 
 func newStream() *stream {
-	return &stream{created: time.Now(), opened: make(chan struct{}), notify: make(chan struct{}, 1)}
+	s := &stream{created: time.Now(), opened: make(chan struct{}), notify: make(chan struct{}, 1)}
+	s.hold = time.AfterFunc(kvclient.Forever, s.wakeSender)
+	s.hold.Stop()
+	return s
 }
 
 // streamCall is a call that was added to a stream.
@@ -71,7 +86,13 @@ type streamCall struct {
 func (c *Caller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
 	c.timer.Reset(timeout)
 	defer c.timer.Stop()
-	defer c.net.storeLatency.addSince(time.Now())
+	isRelease := !slices.ContainsFunc(calls, func(c kvclient.StoreCall) bool { return !wire.IsRelease(c.Call) })
+	isAlone := false
+	if !isRelease {
+		defer c.net.storeLatency.addSince(time.Now())
+		isAlone = c.net.waiting.Add(1) == 1
+		defer c.net.waiting.Add(-1)
+	}
 	for len(c.pending) < len(calls) {
 		c.pending = append(c.pending, streamCall{response: make(responseChan, 1)})
 	}
@@ -80,13 +101,18 @@ func (c *Caller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
 	for i := range calls {
 		p := &c.pending[i]
 		var err error
-		switch p.stream, err = c.net.stream(calls[i].To.Node); {
+		switch p.stream, err = c.net.stream(calls[i].To.Node, calls[i].Call); {
 		case err != nil:
 			calls[i].Err = fmt.Errorf("%w: %w", world.ErrRefused, err)
 		case p.stream.isOpen():
 			calls[i].Err = c.start(calls[i].Call, p)
 		default:
 			connecting = append(connecting, i)
+		}
+	}
+	for i := range calls {
+		if calls[i].Err == nil && !slices.Contains(connecting, i) {
+			c.pending[i].stream.flush(isRelease, isAlone)
 		}
 	}
 	inTime := true
@@ -96,6 +122,7 @@ func (c *Caller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
 		}
 		if inTime {
 			calls[i].Err = c.start(calls[i].Call, &c.pending[i])
+			c.pending[i].stream.wakeSender()
 		} else {
 			calls[i].Err = fmt.Errorf("%w: no connection within %v", world.ErrRefused, timeout)
 		}
@@ -110,8 +137,14 @@ func (c *Caller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
 	}
 }
 
-// start adds a call to the stream of p.
+// errNeedsUnary is the error for a call that BatchCommands cannot carry.
+var errNeedsUnary = errors.New("the call needs a method of its own")
+
+// start adds a call to the stream of p, which must have opened or failed. It does not send the call.
 func (c *Caller) start(call wire.Call, p *streamCall) (err error) {
+	if p.stream.frames == nil && multiplex.IsUnary(call) {
+		return errNeedsUnary
+	}
 	call.GetContext().ClusterId = c.net.clusterID.Load()
 	p.id, err = p.stream.add(call, p.response)
 	return err
@@ -149,17 +182,48 @@ func receive[T any](c *Caller, ch <-chan T) (got T, ok bool) {
 	return got, false
 }
 
-// add queues a call. It also wakes the sender, without blocking. The ID lets the caller abandon the
-// call.
+// add queues a call. The ID lets the caller abandon the call.
 func (s *stream) add(call wire.Call, respCh responseChan) (id uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id, err = s.calls.Add(call, respCh)
+	return s.calls.Add(call, respCh)
+}
+
+// flush arranges for the queued calls to be sent, without blocking. A caller that is alone writes them itself,
+// since no other call will join them, and waking the sender would cost as much.
+func (s *stream) flush(isRelease, isAlone bool) {
+	switch {
+	case isRelease:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if !s.isHolding {
+			s.isHolding = true
+			s.hold.Reset(releaseHoldMax)
+		}
+	case s.frames == nil || !isAlone || !s.tryWrite():
+		s.wakeSender()
+	}
+}
+
+func (s *stream) wakeSender() {
 	select {
 	case s.notify <- struct{}{}:
 	default:
 	}
-	return id, err
+}
+
+// take returns the messages to send. It returns false instead if they exceed a size.
+func (s *stream) take(bytesMax int) (messages [][]byte, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.calls.UnsentBytes() > bytesMax {
+		return nil, false
+	}
+	if s.isHolding {
+		s.isHolding = false
+		s.hold.Stop()
+	}
+	return s.calls.Take(), true
 }
 
 // isOpen reports whether the stream has opened or failed.
@@ -181,9 +245,20 @@ func (s *stream) isEnded() bool {
 // run opens the stream and receives responses until the stream breaks or the connection is closed.
 // It starts the sender. If the stream cannot be opened, run ends it before closing s.opened, so
 // that waiting callers see the failure.
-func (s *stream) run(conn *grpc.ClientConn) {
-	ctx, cancel := context.WithCancel(context.Background())
+func (s *stream) run(n *Network, conn *grpc.ClientConn) {
+	ctx, cancel := context.WithCancel(n.ctx)
 	defer cancel()
+	if s.frames = n.dialFrames(ctx, conn); s.frames != nil {
+		s.calls.IsFramed = true
+		close(s.opened)
+		go func() {
+			s.send(ctx, s.writeFrames)
+			// The reader may yet receive responses, and the reason for the failure.
+			time.AfterFunc(kvclient.ReconnectDelayMax, cancel)
+		}()
+		s.end(s.receiveFrames())
+		return
+	}
 	rpc, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true},
 		"/tikvpb.Tikv/BatchCommands", grpc.ForceCodec(codec{}))
 	if err != nil {
@@ -194,7 +269,13 @@ func (s *stream) run(conn *grpc.ClientConn) {
 	close(s.opened)
 
 	go func() {
-		s.send(ctx, rpc)
+		s.send(ctx, func() (err error) {
+			messages, _ := s.take(math.MaxInt)
+			for ; len(messages) > 0 && err == nil; messages = messages[1:] {
+				err = rpc.SendMsg(messages[0])
+			}
+			return err
+		})
 		// RecvMsg normally reports why a send has failed. But gRPC may have moved the stream to a new
 		// connection, where it would stay open without a sender.
 		select {
@@ -217,8 +298,8 @@ func (s *stream) run(conn *grpc.ClientConn) {
 	}
 }
 
-// send sends the queued calls until the stream ends or a send fails. It is the stream's only sender.
-func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
+// send calls sendQueued whenever there may be calls, until the stream ends or that fails.
+func (s *stream) send(ctx context.Context, sendQueued func() error) {
 	for {
 		select {
 		case <-s.notify:
@@ -230,13 +311,8 @@ func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
 		if s.isShared.Load() {
 			runtime.Gosched()
 		}
-		s.mu.Lock()
-		messages := s.calls.Take()
-		s.mu.Unlock()
-		for _, m := range messages {
-			if rpc.SendMsg(m) != nil {
-				return
-			}
+		if sendQueued() != nil {
+			return
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestSlowConnectionDelaysNoOtherCall(t *testing.T) {
 		conn, err := n.conn(to.Node)
 		require.NoError(t, err)
 		last = newStream()
-		n.streams[conn] = last
+		n.streams[lane{conn: conn}] = last
 		calls = append(calls, kvclient.StoreCall{To: to, Call: &kvrpcpb.PrewriteRequest{Context: &kvrpcpb.Context{}}})
 	}
 	close(last.opened)

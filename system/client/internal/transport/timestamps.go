@@ -1,13 +1,16 @@
 package transport
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"ordeal/internal/framing"
 	"ordeal/internal/kv/multiplex"
 	"ordeal/internal/kv/proto/pdpb"
 )
@@ -38,8 +41,7 @@ func (m *movingLatency) addSince(began time.Time) {
 
 // timestampBatcher requests timestamps from one PD member, one batch at a time.
 type timestampBatcher struct {
-	// storeLatency is that of the Network.
-	storeLatency *movingLatency
+	net *Network
 	// requestMu is held during a request, and until the next one may start.
 	requestMu sync.Mutex
 	// stream carries the requests. It is nil at first and after an error. requestMu guards it.
@@ -54,6 +56,15 @@ type timestampBatcher struct {
 func (t *timestampBatcher) take(
 	ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, dst *pdpb.TsoResponse,
 ) error {
+	// A caller that finds the stream idle needs no round, and no further goroutine.
+	if t.net.waiting.Load() == 0 && t.requestMu.TryLock() {
+		if t.stream != nil {
+			defer t.requestMu.Unlock()
+			defer context.AfterFunc(ctx, t.stream.cancel)()
+			return t.exchange(conn, &pdpb.TsoRequest{Header: header, Count: 1}, dst)
+		}
+		t.requestMu.Unlock()
+	}
 	t.mu.Lock()
 	r, before := t.rounds.Join()
 	if before == 0 {
@@ -78,7 +89,7 @@ func (t *timestampBatcher) request(conn *grpc.ClientConn, header *pdpb.RequestHe
 	t.mu.Lock()
 	r, req := t.rounds.Begin(header)
 	t.mu.Unlock()
-	next := time.Now().Add(t.storeLatency.get() / latencyDivisor)
+	next := time.Now().Add(t.net.storeLatency.get() / latencyDivisor)
 	r.Err = t.exchange(conn, req, &r.Resp)
 	close(r.Waiting)
 	if req.GetCount() >= busyBatch {
@@ -86,8 +97,10 @@ func (t *timestampBatcher) request(conn *grpc.ClientConn, header *pdpb.RequestHe
 	}
 }
 
-// timestampStream is a stream of the method Tso. Opening one costs more than a request.
+// timestampStream is a connection of frames, or else a stream of the method Tso. Opening one costs more than a
+// request.
 type timestampStream struct {
+	frames *frameConn
 	grpc.ClientStream
 	cancel context.CancelFunc
 }
@@ -95,7 +108,7 @@ type timestampStream struct {
 // exchange sends one request and receives its response, within pdRequestTimeout. The caller must hold
 // t.requestMu.
 func (t *timestampBatcher) exchange(conn *grpc.ClientConn, req *pdpb.TsoRequest, resp *pdpb.TsoResponse) (err error) {
-	ctx := context.Background()
+	ctx := t.net.ctx
 	if t.stream == nil {
 		t.stream = &timestampStream{}
 		ctx, t.stream.cancel = context.WithCancel(ctx)
@@ -108,6 +121,12 @@ func (t *timestampBatcher) exchange(conn *grpc.ClientConn, req *pdpb.TsoRequest,
 			t.stream = nil
 		}
 	}()
+	if s.frames == nil && s.ClientStream == nil {
+		s.frames = t.net.dialFrames(ctx, conn)
+	}
+	if s.frames != nil {
+		return s.frames.exchange(req, resp)
+	}
 	if s.ClientStream == nil {
 		desc := &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}
 		if s.ClientStream, err = conn.NewStream(ctx, desc, "/pdpb.PD/Tso"); err != nil {
@@ -116,4 +135,16 @@ func (t *timestampBatcher) exchange(conn *grpc.ClientConn, req *pdpb.TsoRequest,
 	}
 	_ = s.SendMsg(req) // RecvMsg reports the error
 	return s.RecvMsg(resp)
+}
+
+// exchange sends a request for timestamps, and receives its response.
+func (c *frameConn) exchange(req *pdpb.TsoRequest, dst *pdpb.TsoResponse) error {
+	_, _ = c.Write(multiplex.AppendFrame(nil, framing.Request, 1, req)) // the read reports the error
+	_, got, err := c.receive()
+	resp, _ := got.(*pdpb.TsoResponse)
+	if err != nil || resp.GetHeader() == nil {
+		return cmp.Or(err, errors.New("no placement driver leader responded"))
+	}
+	dst.Header, dst.Count, dst.Timestamp = resp.GetHeader(), resp.GetCount(), resp.GetTimestamp()
+	return nil
 }
