@@ -20,18 +20,21 @@ type dataSet struct {
 	valueBytes int
 	// isTransactional selects the store's API.
 	isTransactional bool
-	// regions, unless it is 0, is the number of equal regions into which the keys are split at first.
+	// regions is the number of equal regions into which the keys are split at first. A measurement fails
+	// if it has changed. It is 0 for a data set that starts empty, and splits as it grows.
 	regions int
 }
 
 var (
-	small         = &dataSet{name: "256 B", keys: 96_000, valueBytes: 256}
+	small         = &dataSet{name: "256 B", keys: 96_000, valueBytes: 256, regions: 1}
 	transactional = &dataSet{name: "256 B", keys: 96_000, valueBytes: 256, isTransactional: true, regions: regions}
 	manyRegions   = &dataSet{name: "256 B in 48 regions", keys: 24_000, valueBytes: 256, regions: 48}
-	medium        = &dataSet{name: "4 KiB", keys: 6_000, valueBytes: 4 << 10}
-	large         = &dataSet{name: "500 KB", keys: 60, valueBytes: 500_000}
+	medium        = &dataSet{name: "4 KiB", keys: 6_000, valueBytes: 4 << 10, regions: 1}
+	large         = &dataSet{name: "500 KB", keys: 60, valueBytes: 500_000, regions: 1}
 	// uncached has ten times the 32 MiB of a store's block cache.
-	uncached = &dataSet{name: "320 MiB of 256 B", keys: 10 * 32 << 20 / 256, valueBytes: 256}
+	uncached = &dataSet{name: "320 MiB of 256 B", keys: 10 * 32 << 20 / 256, valueBytes: 256, regions: 4}
+	// growing has so many keys that a random one is almost always new.
+	growing = &dataSet{name: "256 B at new keys", keys: 1 << 36, valueBytes: 256}
 )
 
 // regionKeys returns the number of keys in each region.

@@ -98,6 +98,8 @@ func (c *dragonboatCluster) prepare(ctx context.Context) (err error) {
 
 func (c *dragonboatCluster) connect(context.Context, library) (client, error) { return c, nil }
 
+func (*dragonboatCluster) checkRegions(context.Context) error { return nil }
+
 func (*dragonboatCluster) pids() []int { return nil }
 
 func (c *dragonboatCluster) kill() {

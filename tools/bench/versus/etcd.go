@@ -94,14 +94,7 @@ func (c *etcdCluster) start(context.Context) (err error) {
 			"--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", "http://"+m.peerAddr)...)
 		cmd.Stderr = os.Stderr
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		m.conn, err = grpc.NewClient("passthrough:///"+m.clientAddr,
-			grpc.WithTransportCredentials(insecure.NewCredentials()),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
-			grpc.WithConnectParams(grpc.ConnectParams{
-				Backoff:           backoff.Config{BaseDelay: retryPause, MaxDelay: retryPause},
-				MinConnectTimeout: retryTimeout,
-			}))
-		if err != nil {
+		if m.conn, err = m.dial(); err != nil {
 			return err
 		}
 		if err := cmd.Start(); err != nil {
@@ -110,6 +103,16 @@ func (c *etcdCluster) start(context.Context) (err error) {
 		m.cmd = cmd
 	}
 	return nil
+}
+
+func (m *etcdMember) dial() (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+m.clientAddr,
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: retryPause, MaxDelay: retryPause},
+			MinConnectTimeout: retryTimeout,
+		}))
 }
 
 // findLeader waits until a running member reports that it leads.
@@ -140,6 +143,17 @@ func (c *etcdCluster) connect(ctx context.Context, _ library) (client, error) {
 	}
 	return etcdClient{pb.NewKVClient(leader.conn)}, nil
 }
+
+func (c *etcdCluster) connectAnew(ctx context.Context) (client, io.Closer, error) {
+	leader, err := c.findLeader(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	conn, err := leader.dial()
+	return etcdClient{pb.NewKVClient(conn)}, conn, err
+}
+
+func (c *etcdCluster) checkRegions(context.Context) error { return nil }
 
 func (c *etcdCluster) pids() []int {
 	return xslices.Map(c.running(), func(m *etcdMember) int { return m.cmd.Process.Pid })

@@ -11,6 +11,8 @@ import (
 	"os/signal"
 	"regexp"
 	"time"
+
+	"ordeal/internal/xslices"
 )
 
 // options holds the command-line flags.
@@ -84,7 +86,10 @@ func run(ctx context.Context, o options) (err error) {
 
 	systems := pair[system]{store, etcd}
 	rates, err := compareRates(ctx, o, systems, rows)
-	printRates(os.Stdout, etcd.name, rates)
+	for _, isSeparate := range []bool{false, true} {
+		isListed := func(r rateResult) bool { return r.row.isSeparate() == isSeparate }
+		printRates(os.Stdout, etcd.name, xslices.Filter(rates, isListed))
+	}
 	if err != nil || !hasLifecycle {
 		return err
 	}

@@ -42,13 +42,16 @@ func compareRates(ctx context.Context, o options, systems pair[system], rows []r
 	return results, err
 }
 
+// longWindow is the duration of the single measurement of a growing data set.
+const longWindow = time.Minute
+
 // compareOnData measures rows that share a data set. Both clusters keep running, so that the
 // measurements of a pair are seconds apart.
 func compareOnData(ctx context.Context, o options, systems pair[system], rows []row) (results []rateResult, _ error) {
 	data := rows[0].data
 	var clusters pair[cluster]
 	for i := range systems {
-		progress("%s: writing %d keys", systems[i].name, data.keys)
+		progress("%s: preparing %s", systems[i].name, data.name)
 		dir := filepath.Join(o.dir, systems[i].name+"-data")
 		defer os.RemoveAll(dir)
 		clusters[i] = systems[i].newCluster(dir, data)
@@ -59,12 +62,19 @@ func compareOnData(ctx context.Context, o options, systems pair[system], rows []
 	}
 	for _, r := range rows {
 		result := rateResult{row: r}
+		o := o
+		if r.data == growing {
+			o.pairs, o.window = 1, longWindow
+		}
 		for n := range o.pairs {
 			for i, c := range clusters {
 				if err := awaitIdle(slices.Concat(clusters[0].pids(), clusters[1].pids())); err != nil {
 					return results, err
 				}
 				s, err := measure(ctx, o, c, r, uint64(n))
+				if err == nil {
+					err = c.checkRegions(ctx)
+				}
 				if err != nil {
 					return results, fmt.Errorf("%s: %v: %w", systems[i].name, r, err)
 				}
@@ -83,7 +93,7 @@ func startFilled(ctx context.Context, c cluster, data *dataSet) error {
 	if err != nil {
 		return err
 	}
-	if err := c.prepare(ctx); err != nil {
+	if err := c.prepare(ctx); err != nil || data.regions == 0 {
 		return err
 	}
 	return data.fill(ctx, cl, data.indexes())
@@ -148,6 +158,21 @@ func measure(ctx context.Context, o options, c cluster, r row, number uint64) (s
 	if m.client, err = c.connect(ctx, r.library); err != nil {
 		return s, err
 	}
+	workers := make([]*worker, r.clients)
+	for i := range workers {
+		workers[i] = &worker{measurement: m, client: m.client, rand: rand.New(rand.NewPCG(o.seed, number<<32|uint64(i)))}
+		if r.library == ownConnections {
+			own, closer, err := c.connectAnew(ctx)
+			if err != nil {
+				return s, err
+			}
+			defer closer.Close()
+			workers[i].client = own
+			if err := performGet(ctx, workers[i]); err != nil {
+				return s, err
+			}
+		}
+	}
 	if r.call == deletion {
 		m.deletionOrder = rand.New(rand.NewPCG(o.seed, number)).Perm(r.data.keys)
 	}
@@ -163,7 +188,7 @@ func measure(ctx context.Context, o options, c cluster, r row, number uint64) (s
 	go func() {
 		ended <- load.Parallel(ctx, r.clients, func(ctx context.Context, i int) error {
 			defer stop() // a load that runs out of keys has a shorter window
-			return m.work(ctx, r.call, rand.New(rand.NewPCG(o.seed, number<<32|uint64(i))))
+			return workers[i].work(ctx, r.call)
 		})
 	}()
 	sleep(loading, o.warmUp)
@@ -184,16 +209,15 @@ func measure(ctx context.Context, o options, c cluster, r row, number uint64) (s
 }
 
 // work performs calls until the load ends.
-func (m *measurement) work(ctx context.Context, c *call, rng *rand.Rand) error {
-	w := &worker{measurement: m, rand: rng}
-	for m.isRunning() {
+func (w *worker) work(ctx context.Context, c *call) error {
+	for w.isRunning() {
 		switch err := c.perform(ctx, w); {
 		case errors.Is(err, errExhausted), errors.Is(err, errConflict):
 			return nil
 		case err != nil:
 			return err
 		}
-		m.completed.Add(1)
+		w.completed.Add(1)
 	}
 	return nil
 }

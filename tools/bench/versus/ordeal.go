@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"net/http"
 	"syscall"
 
 	"ordeal/cluster/daemon"
@@ -70,6 +73,25 @@ func (c *ordealCluster) connect(ctx context.Context, l library) (_ client, err e
 		c.tikv, err = newTiKVClient(ctx, c.pdAddrs(), own, c.data.isTransactional)
 	}
 	return c.tikv, err
+}
+
+func (c *ordealCluster) connectAnew(context.Context) (client, io.Closer, error) {
+	own, err := ordeal.New(c.pdAddrs(), ordeal.Options{})
+	return rawClient{own}, own, err
+}
+
+func (c *ordealCluster) checkRegions(context.Context) error {
+	resp, err := http.Get("http://" + c.pdAddrs()[0] + "/pd/api/v1/regions")
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	var regions struct{ Count int }
+	err = json.NewDecoder(resp.Body).Decode(&regions)
+	if err == nil && c.data.regions != 0 && regions.Count != c.data.regions {
+		return fmt.Errorf("the cluster has %d regions instead of %d", regions.Count, c.data.regions)
+	}
+	return err
 }
 
 func (c *ordealCluster) pids() []int { return c.running.PIDs() }

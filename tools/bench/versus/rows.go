@@ -13,12 +13,14 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// library is the client library through which the store is called.
+// library is the way in which the store is called.
 type library string
 
 const (
 	ownLibrary  library = ""
 	tikvLibrary library = " through client-go"
+	// ownConnections gives each worker a client of its own, on both sides.
+	ownConnections library = " on separate connections"
 )
 
 // row is one comparison of rates.
@@ -28,6 +30,9 @@ type row struct {
 	data    *dataSet
 	library library
 }
+
+// isSeparate reports whether the row is left out of the main table and its mean.
+func (r row) isSeparate() bool { return r.library == ownConnections || r.data == growing }
 
 // String returns the name by which -run selects the row.
 func (r row) String() string {
@@ -51,11 +56,13 @@ func selectRows(pattern *regexp.Regexp) (rows []row) {
 	add(small, ownLibrary, []int{1, 16, 256}, get, put)
 	add(small, ownLibrary, extremes, deletion, compareAndSwap, batchPut, shortScan, longScan)
 	add(small, tikvLibrary, extremes, get, put)
+	add(small, ownConnections, []int{16, 256}, get, put)
 	add(transactional, ownLibrary, extremes, localTransaction, wideTransaction, counter)
 	add(transactional, tikvLibrary, extremes, localTransaction)
 	add(medium, ownLibrary, some, get, put, shortScan)
 	add(large, ownLibrary, some, get, put, shortScan)
 	add(uncached, ownLibrary, some, get, shortScan)
+	add(growing, ownLibrary, []int{256}, put)
 	return xslices.Filter(rows, func(r row) bool { return pattern.MatchString(r.String()) })
 }
 
@@ -69,7 +76,9 @@ type call struct {
 // worker is one of the concurrent clients of a measurement.
 type worker struct {
 	*measurement
-	rand *rand.Rand
+	// client is that of the measurement, or the worker's own.
+	client client
+	rand   *rand.Rand
 }
 
 var (
@@ -146,7 +155,7 @@ func (w *worker) distinctKeys(n, across int) (indexes []int) {
 
 func performBatchPut(ctx context.Context, w *worker) error {
 	indexes := w.distinctKeys(100, 1)
-	slices.Sort(indexes) // the store may have split the region because of its load
+	slices.Sort(indexes)
 	return w.data.putAll(ctx, w.client, indexes)
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +30,10 @@ type cluster interface {
 	prepare(ctx context.Context) error
 	// connect returns a client that remains valid until kill. etcd ignores the library.
 	connect(ctx context.Context, l library) (client, error)
+	// connectAnew returns a client that shares no connection with others.
+	connectAnew(ctx context.Context) (client, io.Closer, error)
+	// checkRegions returns an error if the regions no longer match the data set.
+	checkRegions(ctx context.Context) error
 	// pids returns the IDs of all processes.
 	pids() []int
 	// killLeader kills the process that leads the first key.
