@@ -14,8 +14,8 @@ import (
 
 	"ordeal/internal/apigen"
 	"ordeal/internal/kv/proto/codec"
-	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/wire"
 )
