@@ -96,7 +96,16 @@ func TestDiagnosis(t *testing.T) {
 			guarantee: durability,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
-				opAt(9, 4, getOp("1"), 3, 7, 5, 14),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14), opAt(9, 6, getOp("1"), 2, 7, 6, 15),
+			},
+		},
+		{
+			name:      "no other node has been asked for the write that a later position lacks",
+			headline:  `Lost write or stale read: a get at s3 found x = "1", although s2 had already acknowledged put x = "2"`,
+			guarantee: linearizability,
+			ops: []Op{
+				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14), opAt(9, 6, getOp("1"), 3, 7, 5, 15),
 			},
 		},
 		{
@@ -142,7 +151,7 @@ func TestDiagnosis(t *testing.T) {
 			guarantee: durability,
 			ops: []Op{
 				opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 5, 12),
-				opAt(9, 4, getOp("1"), 3, 7, 5, 14),
+				opAt(9, 4, getOp("1"), 3, 7, 5, 14), opAt(9, 6, getOp("1"), 2, 7, 6, 15),
 			},
 		},
 		{

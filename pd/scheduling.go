@@ -73,6 +73,7 @@ func (m *Member) scheduleInput(snap *core.Snapshot) schedule.Input {
 		Replicas:          m.cfg.Replicas,
 		Timeout:           m.cfg.OperatorTimeout,
 		Rules:             rules,
+		Busy:              schedule.BusyLimit(m.cfg.BusyPercent),
 		GrantLeaderStores: m.schedulers.Stores(schedule.KindGrantLeader),
 	}
 }

@@ -77,7 +77,6 @@ func DefaultSettings() Settings {
 			LocationLabels:   []string{"zone", "rack", "host"},
 			TolerancePercent: 5,
 			HotBytes:         64 << 10,
-			BusyPercent:      80,
 		},
 		// The thresholds and the interval are those that TiKV pairs with regions of 96 MiB.
 		Merging: Merging{RegionBytesMax: 20 << 20, RegionKeysMax: 200_000, SplitInterval: time.Hour, LoadMax: 128},

@@ -24,7 +24,7 @@ var nodeTunables = map[string][]string{
 	},
 	"describes the load that the node's machine can bear": {
 		"store.load-split-requests", "store.load-split-bytes", "store.load-split-percent",
-		"store.load-split-ticks",
+		"store.load-split-ticks", "pd.busy-percent",
 	},
 	"sets the pace of the node's own work; the fixed lease promise makes any pace safe": {
 		"store.tick-interval", "store.election-ticks", "store.heartbeat-ticks",

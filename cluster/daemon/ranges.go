@@ -108,6 +108,7 @@ var ranges = map[string]valueRange{
 	"pd.log-bytes-max":    between("64KiB", "1GiB"),
 	"pd.log-cache-bytes":  between("0", "1GiB"),
 	"pd.region-flush-max": between("16", "16384"),
+	"pd.busy-percent":     between("0", "100"),
 	"pd.regions-per-tick": between("8", "100000"),
 	"pd.id-batch":         between("1", "1000000"),
 	"pd.first-id":         between("0", "1000000000000000"),

@@ -11,17 +11,22 @@ import (
 // Stores that share a machine are short together.
 
 const (
-	// roomPercent is the share of Rules.BusyPercent below which a store has room for more load.
+	// roomPercent is the share of the BusyLimit below which a store has room for more load.
 	roomPercent = 75
-	// leadersTogether is the difference in leaders that two stores may have without such a shortage.
+	// leadersTogether is the number of leaders that a store may keep without such a shortage, however few
+	// the others have.
 	leadersTogether = 5
 )
 
-// IsShort reports whether all recent heartbeats of a store have reached BusyPercent.
-func (r Rules) IsShort(s *core.StoreInfo) bool { return slices.Min(s.Busy[:]) >= r.BusyPercent }
+// BusyLimit is the result of world.Usage.BusyPercent at which a store is short of a resource. Zero spreads all
+// load, and even a few leaders.
+type BusyLimit int
+
+// IsShort reports whether all recent heartbeats of a store have reached the limit.
+func (l BusyLimit) IsShort(s *core.StoreInfo) bool { return slices.Min(s.Busy[:]) >= int(l) }
 
 // CanRelieve reports whether moving load between two stores may raise the cluster's throughput.
-func (r Rules) CanRelieve(from, to *core.StoreInfo) bool {
-	hasRoom := to.State == core.StoreUp && 100*slices.Max(to.Busy[:]) < roomPercent*r.BusyPercent
-	return r.BusyPercent == 0 || (r.IsShort(from) && hasRoom)
+func (l BusyLimit) CanRelieve(from, to *core.StoreInfo) bool {
+	hasRoom := to.State == core.StoreUp && 100*slices.Max(to.Busy[:]) < roomPercent*int(l)
+	return l == 0 || (l.IsShort(from) && hasRoom)
 }

@@ -23,7 +23,7 @@ func TestOnlyALastingShortageIsRelieved(t *testing.T) {
 		"the other is disconnected": {from: core.BusyPercents{95, 95, 95}, state: core.StoreDisconnected},
 	} {
 		from, to := &core.StoreInfo{Busy: c.from}, &core.StoreInfo{Busy: c.to, State: c.state}
-		require.Equal(t, c.want, schedule.Rules{BusyPercent: 80}.CanRelieve(from, to), name)
-		require.True(t, schedule.Rules{}.CanRelieve(from, to), name)
+		require.Equal(t, c.want, schedule.BusyLimit(80).CanRelieve(from, to), name)
+		require.True(t, schedule.BusyLimit(0).CanRelieve(from, to), name)
 	}
 }

@@ -89,7 +89,7 @@ func (in Input) hotRegions(store uint64, load func(core.Load) uint64, roles ...c
 // hold a hot region, sorted by descending load.
 func (in Input) busiestStores(load func(*core.StoreInfo) int64, filters ...filter) []*core.StoreInfo {
 	stores := in.rankStores(load, filters...)
-	isCold := func(s *core.StoreInfo) bool { return load(s) < int64(in.Rules.HotBytes) || !in.Rules.IsShort(s) }
+	isCold := func(s *core.StoreInfo) bool { return load(s) < int64(in.Rules.HotBytes) || !in.Busy.IsShort(s) }
 	stores = slices.DeleteFunc(stores, isCold)
 	slices.Reverse(stores)
 	return stores[:min(len(stores), sourcesMax)]
@@ -105,7 +105,7 @@ func (in Input) balanceLeaderLoad() *Operator {
 				if !relieves(in.leaderLoad(from), in.leaderLoad(to), r.Load.Total()) {
 					break
 				}
-				if !in.Rules.CanRelieve(from, to) {
+				if !in.Busy.CanRelieve(from, to) {
 					continue
 				}
 				reason := fmt.Sprintf("load %d B/s, s%d serves %d B/s more than s%d",
@@ -131,7 +131,7 @@ func (in Input) balanceWriteLoad() *Operator {
 				if !relieves(in.writeLoad(from), in.writeLoad(to), r.Load.Writes()) {
 					break
 				}
-				if !in.Rules.CanRelieve(from, to) || !in.canMovePeer(r, from.ID(), to.ID()) || in.hasJustLeft(r, to) {
+				if !in.Busy.CanRelieve(from, to) || !in.canMovePeer(r, from.ID(), to.ID()) || in.hasJustLeft(r, to) {
 					continue
 				}
 				reason := fmt.Sprintf("write load %d B/s, s%d applies %d B/s more than s%d",

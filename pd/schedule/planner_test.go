@@ -223,7 +223,7 @@ func TestAHandfulOfLeadersStaysTogether(t *testing.T) {
 
 func TestFailingTransfersAreNotRepeatedAtOnce(t *testing.T) {
 	t.Parallel()
-	const regions, ticks = 12, 60
+	const regions, ticks = 15, 60
 	m := newProductionModel(t, 3, 0, regions)
 	m.kill(t, 1)
 	m.dead[1] = false

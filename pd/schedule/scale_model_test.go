@@ -200,11 +200,13 @@ func (m *model) round() *schedule.Round {
 func (m *model) input() schedule.Input {
 	view := m.cluster.View(m.now)
 	rules := schedule.Rules{TolerancePercent: 1}
+	var busy schedule.BusyLimit
 	if m.scale.production {
-		rules = pd.DefaultConfig().Rules
+		rules, busy = pd.DefaultConfig().Rules, schedule.BusyLimit(pd.DefaultConfig().BusyPercent)
 	}
 	return schedule.Input{
 		Snapshot: view,
+		Busy:     busy,
 		Running:  m.ctl.Running(view),
 		Rand:     m.rng,
 		Replicas: m.replicas,

@@ -184,7 +184,7 @@ var pdResponseRules = newMessageTable(&ordealpb.PDResponse{}, []messageRule{
 	},
 	{kinds: []string{"pd_members"}, restsOn: "the committed member list", check: checkMemberList},
 	{
-		kinds:  []string{"store_heartbeat", "operator", "wait_for", "transfer_pd_leader"},
+		kinds:  []string{"store_heartbeat", "hold_load_splits", "operator", "wait_for", "transfer_pd_leader"},
 		exempt: "it concerns the leader's memory, which any election discards",
 	},
 	{

@@ -43,7 +43,7 @@ func newDiskTrial(t *testing.T, options ...func(*cluster.Config)) *diskTrial {
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.PDs, cfg.Clients = 3, 3, 1
 	cfg.PD.Tick = cfg.Store.TickInterval
-	cfg.PD.Rules.BusyPercent = 0 // PD spreads even these few leaders
+	cfg.PD.BusyPercent = 0 // PD spreads even these few leaders
 	for _, key := range "bcdef" {
 		cfg.SplitKeys = append(cfg.SplitKeys, []byte{byte(key)})
 	}

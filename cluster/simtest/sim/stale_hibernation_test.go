@@ -19,7 +19,7 @@ func TestHibernationOnStalledStore(t *testing.T) {
 	cfg.Stores, cfg.SplitKeys = 3, [][]byte{[]byte("m")}
 	cfg.Store.HibernateTicks = 2
 	cfg.Store.BarriersMax = 1
-	cfg.PD.Rules.BusyPercent = 0 // PD puts the two leaders on different stores
+	cfg.PD.BusyPercent = 0 // PD puts the two leaders on different stores
 	w := worldsim.New(worldsim.Config{
 		Seed: 1,
 		Net:  worldsim.NetConfig{LatencyMin: time.Millisecond, LatencyMax: time.Millisecond},

@@ -36,7 +36,7 @@ type Table[C any] struct{ fields []Field }
 
 // NewTable returns the table of C, whose names begin with prefix. An embedded struct adds nothing to
 // the names of its fields, and the tag `setting:"PREFIX"` of a struct replaces their prefix. The table
-// omits fields with the tag `setting:"-"`, and functions and pointers, which connect a node to its environment.
+// omits functions and pointers, which connect a node to its environment.
 func NewTable[C any](prefix string) Table[C] {
 	return Table[C]{fields: declaredFields(reflect.TypeFor[C](), prefix, nil)}
 }
@@ -47,7 +47,7 @@ func declaredFields(t reflect.Type, prefix string, parent []int) (all []Field) {
 		name := prefix + "." + kebabCase(declared.Name)
 		index := slices.Concat(parent, declared.Index)
 		switch kind := declared.Type.Kind(); {
-		case !declared.IsExported() || kind == reflect.Func || kind == reflect.Pointer || declared.Tag.Get("setting") == "-":
+		case !declared.IsExported() || kind == reflect.Func || kind == reflect.Pointer:
 		case kind != reflect.Struct:
 			all = append(all, Field{Name: name, goName: declared.Name, index: index})
 		case declared.Anonymous:

@@ -112,7 +112,7 @@ func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
 			{
 				name: "scheduling.busy-percent",
 				set:  "scheduling",
-				knob: newKnob(&p.Rules.BusyPercent, oneOf(0, 0, 0, 0, 20, 80)),
+				knob: newKnob(&p.BusyPercent, oneOf(0, 0, 0, 0, 20, 80)),
 			},
 		}},
 	}
