@@ -23,7 +23,7 @@ func TestUnavailableRegionIsNamed(t *testing.T) {
 	t.Parallel()
 	r := newRun(Config{
 		Workload: "register",
-		Seed:     10,
+		Seed:     14,
 		Duration: time.Second,
 		Stores:   7,
 		Replicas: 3,
