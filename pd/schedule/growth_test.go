@@ -1,7 +1,6 @@
 package schedule_test
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,8 +24,7 @@ func (m *model) settle(t *testing.T, check func()) {
 }
 
 // requireFilled checks that the stores from the given ID have received close to their share of data
-// and leaders, unless no store has more than a handful of those, and that at most 5% more than their data
-// was moved.
+// and leaders, and that at most 5% more than their data was moved.
 func (m *model) requireFilled(t *testing.T, firstNew uint64) {
 	stores := m.cluster.Stores(m.now)
 	var total, received uint64
@@ -36,9 +34,7 @@ func (m *model) requireFilled(t *testing.T, firstNew uint64) {
 	for _, s := range stores[firstNew-1:] {
 		received += s.Counts.Size
 		require.Greater(t, s.Counts.Size, total/m.stores*3/4, "%s", &s)
-		if hasMany := func(s core.StoreInfo) bool { return s.Counts.Leaders > 5 }; slices.ContainsFunc(stores, hasMany) {
-			require.GreaterOrEqual(t, s.Counts.Leaders, m.cluster.RegionCount()/len(stores)/2, "%s", &s)
-		}
+		require.GreaterOrEqual(t, s.Counts.Leaders, m.cluster.RegionCount()/len(stores)/2, "%s", &s)
 	}
 	require.LessOrEqual(t, m.movedBytes, received*105/100)
 	require.Zero(t, m.moveBacks)

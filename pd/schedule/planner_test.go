@@ -213,6 +213,7 @@ func TestAHandfulOfLeadersStaysTogether(t *testing.T) {
 	t.Parallel()
 	for regions, isSpread := range map[int]bool{5: false, 18: true} {
 		m := newProductionModel(t, 3, 0, regions)
+		m.busy = schedule.BusyLimit(pd.DefaultConfig().BusyPercent)
 		m.kill(t, 1)
 		m.dead[1] = false
 		m.settle(t, func() {})
@@ -223,7 +224,7 @@ func TestAHandfulOfLeadersStaysTogether(t *testing.T) {
 
 func TestFailingTransfersAreNotRepeatedAtOnce(t *testing.T) {
 	t.Parallel()
-	const regions, ticks = 15, 60
+	const regions, ticks = 6, 60
 	m := newProductionModel(t, 3, 0, regions)
 	m.kill(t, 1)
 	m.dead[1] = false

@@ -48,6 +48,8 @@ type scale struct {
 // time. Regions execute commands immediately, a new peer needs a few ticks to catch up, and only
 // changes are reported. There are no clients or faults. One tick is one second.
 type model struct {
+	// busy is 0 unless a test sets it, so that all load is spread. The stores report no usage.
+	busy       schedule.BusyLimit
 	scale      scale
 	rng        *rand.Rand
 	now        world.Time
@@ -200,13 +202,12 @@ func (m *model) round() *schedule.Round {
 func (m *model) input() schedule.Input {
 	view := m.cluster.View(m.now)
 	rules := schedule.Rules{TolerancePercent: 1}
-	var busy schedule.BusyLimit
 	if m.scale.production {
-		rules, busy = pd.DefaultConfig().Rules, schedule.BusyLimit(pd.DefaultConfig().BusyPercent)
+		rules = pd.DefaultConfig().Rules
 	}
 	return schedule.Input{
 		Snapshot: view,
-		Busy:     busy,
+		Busy:     m.busy,
 		Running:  m.ctl.Running(view),
 		Rand:     m.rng,
 		Replicas: m.replicas,

@@ -121,7 +121,9 @@ func (c *connBudget) readSmall(r io.Reader, size int) ([]byte, error) {
 }
 
 // readCall admits and reads a request of a given size. The call must be released unless there is an error.
-func (c *connBudget) readCall(ctx context.Context, r io.Reader, size int, p pause) (_ *call, encoded []byte, err error) {
+func (c *connBudget) readCall(
+	ctx context.Context, r io.Reader, size int, p pause,
+) (_ *call, encoded []byte, err error) {
 	isSmall := size <= streamWindowBytes
 	if isSmall {
 		encoded, err = c.readSmall(r, size)

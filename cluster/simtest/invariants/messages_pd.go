@@ -77,6 +77,7 @@ var pdRequestRules = newMessageTable(&ordealpb.PDRequest{}, []messageRule{
 	senderWatermarkRule,
 	{kinds: []string{"watermarks"}, exempt: "it repeats watermarks that their nodes have announced"},
 	{kinds: []string{"peer_progress"}, exempt: "it only keeps operators from expiring"},
+	{kinds: []string{"busy_percent"}, exempt: "it is a measurement, which only steers the balancing"},
 })
 
 // pdPacketRules covers the messages between PD's members.
