@@ -272,7 +272,7 @@ func (pc *preconditions) trackReplicas() {
 		pc.stores[e.Store] = &storeModel{
 			hasRestarted: old != nil && (old.hasRestarted || len(old.endpoints) > 0),
 			Configured:   e,
-			storeCauses:  storeCauses{timestampCalls: map[uint64]world.Time{}, lowDisks: map[world.NodeID]bool{}},
+			storeCauses:  storeCauses{timestampCalls: map[uint64]bool{}, lowDisks: map[world.NodeID]bool{}},
 			replicas:     map[uint64]*replica{},
 			endpoints:    map[uint64]*endpoint{},
 			corruptPeers: map[uint64]uint64{},

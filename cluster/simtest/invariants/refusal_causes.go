@@ -114,7 +114,7 @@ var (
 		return region.IsJoint(r.region)
 	})
 	splitting = ofReplica("the region has tried to split", func(x *refusal, r *replica) bool {
-		return r.hasTriedToSplit || x.hasRefusedPDCall()
+		return r.hasTriedToSplit || x.mayRepeatPDCall()
 	})
 	unappliedEntries = ofReplica("entries are not yet applied", func(x *refusal, r *replica) bool {
 		return r.last > r.applied.index || r.store.turn < r.proposingUntil || r.applied.term != x.term(r)
@@ -150,10 +150,10 @@ var (
 		return x.store.removed || x.store.Attempt != 0 || x.kind() == recoveryRequest
 	}}
 	awaitsTimestamp = cause{"PD owes the store a timestamp", func(x *refusal) bool {
-		return len(x.store.timestampCalls) > 0 || x.hasRefusedPDCall()
+		return len(x.store.timestampCalls) > 0 || x.mayRepeatPDCall()
 	}}
 	calledPD = cause{"the request has needed PD", func(x *refusal) bool {
-		return x.store.thisTurn.earlierRequests > 0 || x.hasRefusedPDCall()
+		return x.store.thisTurn.earlierRequests > 0 || x.mayRepeatPDCall()
 	}}
 	corruptBlock = cause{"a fault has corrupted the disk", func(x *refusal) bool {
 		mayHit := x.View != nil && x.addressee != nil && x.View.MayReadCorruption(x.Store, x.addressee.region)
@@ -161,9 +161,11 @@ var (
 	}}
 )
 
-// hasRefusedPDCall reports whether the store was recently unable to send a call to PD.
-func (x *refusal) hasRefusedPDCall() bool {
-	return x.store.refusedPDCallAt != nil && x.isRecent(*x.store.refusedPDCallAt)
+// mayRepeatPDCall reports whether the store may have yet to repeat a call to PD that has failed. It gets
+// as many of its own ticks as an isolated leader.
+func (x *refusal) mayRepeatPDCall() bool {
+	failed := x.store.failedCallTick
+	return failed != nil && x.store.ticks-*failed <= x.Limits.Isolated
 }
 
 // leads reports whether r was elected in its current term, and has not stepped down.

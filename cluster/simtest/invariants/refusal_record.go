@@ -2,7 +2,6 @@ package invariants
 
 import (
 	"cmp"
-	"maps"
 
 	"ordeal/internal/kv/event"
 	"ordeal/internal/kv/proto/ordealpb"
@@ -20,10 +19,10 @@ type storeCauses struct {
 	isStalled bool
 	// version is the cluster version that the store has adopted since its start, or 0.
 	version clusterversion.Version
-	// timestampCalls holds the times of the store's requests for timestamps that PD has not served, by ID.
-	timestampCalls map[uint64]world.Time
-	// refusedPDCallAt is when the store was last unable to send a call to PD, or nil.
-	refusedPDCallAt *world.Time
+	// timestampCalls holds the IDs of the requests for timestamps for which the store waits.
+	timestampCalls map[uint64]bool
+	// failedCallTick is the tick at which the store last gave up such a request or could not send any, or nil.
+	failedCallTick *uint64
 	// lowDisks holds the stores that were short of space when this one last measured itself, or heard from them.
 	lowDisks map[world.NodeID]bool
 }
@@ -96,25 +95,18 @@ func (pc *preconditions) trackStoreCauses() {
 			s.thisTurn.removed = append(s.thisTurn.removed, e.Region)
 		}
 	})
-	event.On(&pc.PDCallRefused, func(e event.PDCallRefused) { pc.stores[e.Store].refusedPDCallAt = new(pc.clock()) })
 	event.On(&pc.PDRequestSent, func(e event.PDRequestSent) {
 		if e.Request.GetTso() != nil {
-			pc.stores[e.Store].timestampCalls[e.ID] = pc.clock()
+			pc.stores[e.Store].timestampCalls[e.ID] = true
 		}
 	})
-	event.On(&pc.PacketReceived, func(e event.PacketReceived) {
-		if response := e.Packet.GetPd(); response.GetTso().GetTimestamp() != nil {
-			// An old call was lost, and this response replaces it.
-			maps.DeleteFunc(pc.stores[e.Store].timestampCalls, func(id uint64, sent world.Time) bool {
-				return id == response.GetId() || (id < response.GetId() && !pc.isRecent(sent))
-			})
+	event.On(&pc.PDCallEnded, func(e event.PDCallEnded) {
+		s := pc.stores[e.Store]
+		if e.ID == 0 || (s.timestampCalls[e.ID] && e.Response.GetTso().GetTimestamp() == nil) {
+			s.failedCallTick = new(s.ticks)
 		}
+		delete(s.timestampCalls, e.ID)
 	})
-}
-
-// isRecent reports whether a store may still be repeating a call that has failed at a time.
-func (pc *preconditions) isRecent(at world.Time) bool {
-	return pc.Limits.Election == 0 || pc.clock().Sub(at) <= LeaderlessMax*pc.Limits.Election
 }
 
 // trackLeadership records the terms and the decisions of leaders.

@@ -14,6 +14,7 @@ import (
 	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/kv/proto/wire"
 	"ordeal/raft"
@@ -67,6 +68,31 @@ func TestRefusalsOfDataRequests(t *testing.T) {
 	expectObjection(t, checkRefusal, "is frozen", refuses(get, region.ProposalInMergingMode(leftID)))
 	expectObjection(t, checkRefusal, "another version", refuses(get, region.EpochNotMatch()))
 	expectObjection(t, nil, "", freezes, refuses(get, region.ProposalInMergingMode(leftID)), refuses(put, region.EpochNotMatch()))
+}
+
+func TestRefusalsWhilePDOwesATimestamp(t *testing.T) {
+	t.Parallel()
+	isOverloaded := refuses(&kvrpcpb.RawGetRequest{Context: leftContext}, region.BusyWithBackoff("", time.Millisecond))
+	calls := func(id uint64) action {
+		request := wire.Wrap(&ordealpb.PDRequest{}, &pdpb.TsoRequest{})
+		return func(f fixture) {
+			event.Publish(&f.PDRequestSent, event.PDRequestSent{Store: 1, ID: id, Request: request})
+		}
+	}
+	ends := func(id uint64, response *ordealpb.PDResponse) action {
+		return func(f fixture) {
+			event.Publish(&f.PDCallEnded, event.PDCallEnded{Store: 1, ID: id, Response: response})
+		}
+	}
+	served := wire.Wrap(&ordealpb.PDResponse{}, &pdpb.TsoResponse{Timestamp: &pdpb.Timestamp{Physical: 1}})
+	waits := func(f fixture) {
+		for range f.Limits.Isolated + 1 {
+			event.Publish(&f.Ticked, event.Ticked{Store: 1})
+		}
+	}
+	expectObjection(t, nil, "", calls(1), waits, calls(2), ends(2, served), isOverloaded)
+	expectObjection(t, checkRefusal, "PD owes", calls(1), isOverloaded, ends(1, served), isOverloaded)
+	expectObjection(t, checkRefusal, "PD owes", calls(1), ends(1, nil), isOverloaded, waits, isOverloaded)
 }
 
 func TestDisturbancesExplainOnlyTransientRefusals(t *testing.T) {

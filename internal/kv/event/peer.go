@@ -29,7 +29,7 @@ type StoreTopics struct {
 	TimedOut            Topic[TimedOut]
 	Reached             Topic[Reached]
 	PDRequestSent       Topic[PDRequestSent]
-	PDCallRefused       Topic[PDCallRefused]
+	PDCallEnded         Topic[PDCallEnded]
 }
 
 // Started reports that a peer was loaded from disk with the given applied index and hard state.
@@ -173,8 +173,14 @@ type Reached struct {
 	Other uint64
 }
 
-// PDCallRefused reports that a store was unable to send a request to PD.
-type PDCallRefused struct{ Store world.NodeID }
+// PDCallEnded reports that a store no longer waits for a request to PD.
+type PDCallEnded struct {
+	Store world.NodeID
+	// ID is 0 if the store was unable to send the request.
+	ID uint64
+	// Response is nil if the store has given up.
+	Response *ordealpb.PDResponse
+}
 
 // PDRequestSent reports that a store sent a request to PD and expects a response with this ID.
 type PDRequestSent struct {
