@@ -31,6 +31,8 @@ func watchIsolatedLeaders(ob *Observer) {
 	type silence struct {
 		first uint64
 		last  uint64
+		// since is the time of the first observation.
+		since world.Time
 	}
 	all := map[leadership]silence{}
 	event.On(&ob.polled, func(ps *pollState) {
@@ -44,15 +46,15 @@ func watchIsolatedLeaders(ob *Observer) {
 			previous, known := all[key]
 			// A lower count shows that the leader has had contact since the last poll.
 			if !known || p.TicksSinceQuorum < previous.last {
-				previous.first = p.TicksSinceQuorum
+				previous.first, previous.since = p.TicksSinceQuorum, ps.at
 			}
-			next[key] = silence{first: previous.first, last: p.TicksSinceQuorum}
+			next[key] = silence{first: previous.first, last: p.TicksSinceQuorum, since: previous.since}
 			ob.countCheck(checkIsolatedLeader)
 			if ticks := p.TicksSinceQuorum - previous.first; ticks > ob.Limits.Isolated {
 				ob.fail(checkIsolatedLeader,
-					untimedEvent("%s, leader of %s in term %d, last had contact with a majority %d ticks ago",
-						phrase.Store(p.Store), phrase.Region(key.region), p.Term, ticks),
-					ob.eventNow("the store is still leader; the limit is %d ticks", ob.Limits.Isolated))
+					ob.onsetEvent(ps.at.Sub(previous.since), "%s, leader of %s in term %d, lost contact with its majority",
+						phrase.Store(p.Store), phrase.Region(key.region), p.Term),
+					ob.eventNow("the store is still leader after %d ticks; the limit is %d", ticks, ob.Limits.Isolated))
 			}
 		}
 		all = next

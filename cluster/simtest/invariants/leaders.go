@@ -126,7 +126,7 @@ func watchLeaderless(ob *Observer) {
 				elapsed := since.observe(ps, peerKey{store: p.Store, region: g.region})
 				if elapsed > ob.Limits.Late+LeaderlessMax*ob.Limits.Election {
 					ob.fail(checkLeaderless,
-						eventAt(ob.timeAgo(elapsed), "%s lost its leader, although a majority could elect another",
+						ob.onsetEvent(elapsed, "%s lost its leader, although a majority could elect another",
 							phrase.Region(g.region)),
 						ob.eventNow("the region still has no leader after %v; %s could be elected",
 							elapsed, phrase.Store(p.Store)))

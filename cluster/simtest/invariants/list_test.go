@@ -38,6 +38,10 @@ func runScenarios(t *testing.T, all []scenario) {
 			require.Equal(t, 1, v.Count(), "%v", v.Violations())
 			require.Equal(t, c.check.Title, v.Violations()[0].Check)
 			requireWellFormed(t, v.Violations()[0])
+			if found := v.Violations()[0]; v.lastPoll.at != 0 {
+				require.Positive(t, found.Since, "a lasting condition needs its onset")
+				require.Less(t, found.Since, found.At)
+			}
 			require.Equal(t, checker.FAIL, v.Result().Verdict)
 		})
 	}

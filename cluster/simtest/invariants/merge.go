@@ -79,7 +79,7 @@ func watchMergeEnds(ob *Observer) {
 			elapsed := since.observe(ps, merge{region: g.region, version: version, target: source.MergeTarget})
 			if elapsed > MergeMax*ob.Limits.Election {
 				ob.fail(checkMergeEnds,
-					eventAt(ob.timeAgo(elapsed), "%s was frozen for a merge into %s",
+					ob.onsetEvent(elapsed, "%s was frozen for a merge into %s",
 						phrase.Region(g.region), phrase.Region(source.MergeTarget)),
 					ob.eventNow("the region is still frozen, although both regions have a leader and a quorum; "+
 						"its leader is on %s", phrase.Store(source.Store)))

@@ -46,7 +46,7 @@ func watchAwakeForDeadStore(ob *Observer) {
 			elapsed := since.observe(ps, idleLeader{g.region, leader.Term, leader.Last, activity[g.region]})
 			if min(elapsed, down[dead]) > ob.Limits.Hibernation {
 				ob.fail(checkAwakeForDeadStore,
-					eventAt(ob.timeAgo(elapsed), "%s became idle, with a replica on %s, which was down",
+					ob.onsetEvent(elapsed, "%s became idle, with a replica on %s, which was down",
 						phrase.Region(g.region), phrase.Store(dead)),
 					ob.eventNow("its leader on %s is still awake", phrase.Store(leader.Store)))
 			}

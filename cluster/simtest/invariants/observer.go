@@ -2,7 +2,6 @@ package invariants
 
 import (
 	"slices"
-	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/health"
@@ -193,6 +192,3 @@ func (ob *Observer) clock() world.Time {
 	}
 	return ob.now()
 }
-
-// timeAgo returns the current time minus the given duration, or 0 if the observer has no clock.
-func (ob *Observer) timeAgo(ago time.Duration) world.Time { return max(0, ob.clock().Add(-ago)) }

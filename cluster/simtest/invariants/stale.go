@@ -47,7 +47,7 @@ func watchStaleHibernation(ob *Observer) {
 				missing, sleeper = "the last voter of a majority", "leader"
 			}
 			ob.fail(checkStaleHibernation,
-				eventAt(ob.timeAgo(elapsed), "%s, which hosts %s of %s, went down",
+				ob.onsetEvent(elapsed, "%s, which hosts %s of %s, went down",
 					phrase.Store(required), missing, phrase.Region(p.Region.GetId())),
 				ob.eventNow("the %s on %s is still hibernating", sleeper, phrase.Store(p.Store)))
 		}
@@ -119,7 +119,7 @@ func watchStaleViews(ob *Observer) {
 				description = phrase.Format("the peer of %s on %s was removed", phrase.Region(s.region), node)
 			}
 			ob.fail(checkStaleView,
-				eventAt(ob.timeAgo(elapsed), "%s", description),
+				ob.onsetEvent(elapsed, "%s", description),
 				ob.eventNow("%s still has the stale region, although it can reach the region's leader", node))
 		}
 

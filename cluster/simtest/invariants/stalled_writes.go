@@ -74,7 +74,7 @@ func watchStalledWrites(ob *Observer) {
 			ob.countCheck(checkStalledWrites)
 			if elapsed := ps.at.Sub(w.since); elapsed > ob.Limits.Late+stalledWritesMax*ob.Limits.Election {
 				ob.fail(checkStalledWrites,
-					eventAt(ob.timeAgo(elapsed), "%s had pending writes and a connected majority",
+					ob.onsetEvent(elapsed, "%s had pending writes and a connected majority",
 						phrase.Region(g.region)),
 					ob.eventNow("no write has been committed since then: %s", stallReason(leader, w.reason)))
 			}

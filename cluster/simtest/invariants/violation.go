@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/internal/phrase"
@@ -65,6 +66,8 @@ type violationEvent struct {
 	at world.Time
 	// text describes the event.
 	text phrase.Text
+	// isOnset is set if the event begins the lasting condition that the check forbids.
+	isOnset bool
 }
 
 // asDetail returns an event that the headline omits.
@@ -84,6 +87,7 @@ func setEvents(v *checker.Violation, events ...violationEvent) {
 		plain[len(plain)-1].Node = v.Concerns.Nodes[0]
 	}
 	v.SetEvents(plain...)
+	v.Since = xslices.Find(events, func(e violationEvent) bool { return e.isOnset }).at
 }
 
 // eventAt returns an event at the given time. A time of 0 means unknown. Pass keys, regions and
@@ -95,6 +99,12 @@ func eventAt(at world.Time, format string, args ...any) violationEvent {
 
 // untimedEvent returns an event at an unknown time.
 func untimedEvent(format string, args ...any) violationEvent { return eventAt(0, format, args...) }
+
+// onsetEvent returns the event with which a lasting condition began some time ago. A report looks for the
+// causes there, and not at the time of the detection.
+func (ob *Observer) onsetEvent(elapsed time.Duration, format string, args ...any) violationEvent {
+	return violationEvent{at: max(0, ob.clock().Add(-elapsed)), text: phrase.Format(format, args...), isOnset: true}
+}
 
 // eventNow returns an event at the current time.
 func (ob *Observer) eventNow(format string, args ...any) violationEvent {
