@@ -94,6 +94,9 @@ func (l *leader) optionalMoveProblem(o *operator) string {
 	if len(o.added) == 0 || o.is(schedule.KindReplica) {
 		return ""
 	}
+	if len(r.GetPeers()) != l.cfg.Replicas && !o.is(schedule.KindAdmin) {
+		return fmt.Sprintf("it moves a region that has %d of %d peers", len(r.GetPeers()), l.cfg.Replicas)
+	}
 	for _, p := range r.GetPeers() {
 		isReplaced := isVoter(p) && slices.Contains(o.removed, p.GetStoreId())
 		if !isReplaced && !l.isHealthy(r, p) {

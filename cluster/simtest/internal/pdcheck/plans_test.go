@@ -90,6 +90,10 @@ func TestMembership(t *testing.T) {
 			f.fail(2)
 			f.start(schedule.KindReplica, remove(3))
 		}},
+		{want: "has 2 of 3 peers", do: func(f *fixture) {
+			f.drop(2)
+			f.start(schedule.KindBalanceRegion, add(5), remove(3))
+		}},
 		{want: "s2:2 is not healthy", do: func(f *fixture) {
 			f.lag(2)
 			f.start(schedule.KindBalanceRegion, add(5), remove(3))
