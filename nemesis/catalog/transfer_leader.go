@@ -104,16 +104,25 @@ type evictLeader struct {
 	Nodes fault.Selector
 }
 
-// Inject sends the request to PD. PD's acceptance counts as the effect.
+// Inject sends the request to PD. The fault has taken effect if the store has lost all its leaders by the end.
 func (f evictLeader) Inject(s *fault.Scope) (fault.Evidence, error) {
 	store := s.SelectInService(f.Nodes)
-	led := countRegions(s.Target, func(r target.Region) bool { return r.Leader == store })
+	countLeaders := func() uint64 { return countRegions(s.Target, func(r target.Region) bool { return r.Leader == store }) }
+	led := countLeaders()
+	var isAccepted bool
+	s.AfterHeal(func(world.Proc) (fault.Evidence, error) {
+		if left := countLeaders(); left > 0 || led == 0 || !isAccepted {
+			return fault.WithoutEffect("it still leads %d", left).OnlyIf(left > 0), nil
+		}
+		return fault.WithEffect("it leads none"), nil
+	})
 	enterEviction(s, store) // PD may accept a request whose response is lost
 	err := retryChange(s, func() error { return s.Capability[target.PDOperators]().EvictLeaders(s, store) })
 	if err != nil {
 		return fault.Evidence{}, fmt.Errorf("evict leaders from %s: %w", s.Name(store), err)
 	}
-	return fault.WithEffect("evicting leaders from %s, which led %s", s.Name(store), phrase.Plural(led, "region")), nil
+	isAccepted = true
+	return fault.WithoutEffect("evicting leaders from %s, which led %s", s.Name(store), phrase.Plural(led, "region")), nil
 }
 
 // enterEviction arranges for the eviction of a store to end with the last fault that has requested it.
