@@ -48,6 +48,8 @@ type Config struct {
 	// Stores is the number of stores, including those that join. Decode replaces 0 with a number
 	// that it generates from the seed.
 	Stores int
+	// AnySize makes large clusters as frequent as in a nightly run.
+	AnySize bool
 	// Replicas is the number of replicas per region. Decode replaces 0 as it does for Stores.
 	Replicas int
 	// Regions is the initial number of regions. Decode replaces 0 as it does for Stores.
@@ -90,6 +92,8 @@ const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling
 const (
 	// RandomValue means that the value is generated from the seed.
 	RandomValue = knobs.Random
+	// AnyValue is like RandomValue, and sets Config.AnySize.
+	AnyValue = "any"
 )
 
 // Workloads returns the names of the workloads that a run may have.
@@ -97,9 +101,9 @@ func Workloads() []string { return append(workloads.ForStore(), workloads.PD) }
 
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
-	storesUsage := fmt.Sprintf("`number` of nodes that store data, 1 to %d; %s picks %d to %d based on the seed",
-		StoresMax, RandomValue, RandomStoresMin, RandomStoresMax)
-	cli.DefineFlag(fs, "nodes", RandomValue, storesUsage, numberOrRandom(&c.Stores, StoresMax))
+	storesUsage := fmt.Sprintf("`number` of nodes that store data, 1 to %d; %s picks %d to %d based on the seed, "+
+		"and %s picks large numbers more often", StoresMax, RandomValue, RandomStoresMin, RandomStoresMax, AnyValue)
+	cli.DefineFlag(fs, "nodes", RandomValue, storesUsage, c.setStores)
 
 	replicasUsage := fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
 		ReplicasMax, RandomValue, DefaultReplicas, randomReplicasMax)
@@ -218,6 +222,15 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 		}
 		return nil
 	}
+}
+
+// setStores parses the value of -nodes.
+func (c *Config) setStores(text string) error {
+	c.AnySize = text == AnyValue
+	if c.AnySize {
+		text = RandomValue
+	}
+	return numberOrRandom(&c.Stores, StoresMax)(text)
 }
 
 // setSize parses the value of -size.

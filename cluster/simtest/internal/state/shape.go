@@ -39,11 +39,11 @@ const (
 	// joinMax is the largest number of stores that join.
 	joinMax = 3
 	// A cluster with more than smallStoresMax stores, or more replicas than usual, costs about twice as
-	// much. Of the seeds below nightlySeedMin that draw one, only one in largeClusterOdds keeps it. The
-	// seeds of a nightly run begin with its date, and so all keep theirs.
+	// much. Of the seeds below NightlySeedMin that draw one, only one in largeClusterOdds keeps it, unless
+	// Config.AnySize is set. The default seeds of a nightly run begin with its date, and so all keep theirs.
 	smallStoresMax   = DefaultReplicas + 1
 	largeClusterOdds = 3
-	nightlySeedMin   = 1_000_000_000_000_000
+	NightlySeedMin   = 1_000_000_000_000_000
 	// shapeRandStream is the random stream that generates the shape.
 	shapeRandStream = 0x5a9e
 )
@@ -108,7 +108,7 @@ func (c *Config) generateNumbers(joins bool) {
 	if rng.IntN(manyReplicasOdds) == 0 {
 		replicas = randomReplicasMax
 	}
-	if c.Seed < nightlySeedMin && rng.IntN(largeClusterOdds) != 0 {
+	if c.Seed < NightlySeedMin && !c.AnySize && rng.IntN(largeClusterOdds) != 0 {
 		stores = min(stores, smallStoresMax)
 		replicas = DefaultReplicas
 	}
