@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"os/exec"
 	"regexp"
@@ -113,14 +112,18 @@ func (p *process) run(ctx context.Context, c runs.Config, stallTimeout time.Dura
 		return nil, p.waitForCrash("before accepting the job")
 	}
 
-	stuck := time.NewTimer(stallTimeout)
+	// A ticker drops the ticks that this process misses, so the time of a suspension counts as one.
+	const stallTicks = 10
+	stuck, silentTicks := time.NewTicker(stallTimeout/stallTicks), 0
 	defer stuck.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-stuck.C:
-			return nil, p.killWithStacks(stallTimeout)
+			if silentTicks++; silentTicks == stallTicks {
+				return nil, p.killWithStacks(stallTimeout)
+			}
 		case r, ok := <-p.reports:
 			switch {
 			case !ok:
@@ -128,14 +131,13 @@ func (p *process) run(ctx context.Context, c runs.Config, stallTimeout time.Dura
 			case r.ID != p.jobs:
 				return nil, p.internalError(r.Err)
 			case r.Held:
-				stallTimeout = math.MaxInt64 // the user may stay at a breakpoint for any time
-				stuck.Stop()
+				stuck.Stop() // the user may stay at a breakpoint for any time
 				held := runs.HeldProcess{PID: p.cmd.Process.Pid, Entries: stepFunctions}
 				if err := c.Inspection.Attach(held); err != nil {
 					return nil, err
 				}
 			case r.Progress != nil:
-				stuck.Reset(stallTimeout)
+				silentTicks = 0
 				if c.OnProgress != nil {
 					c.OnProgress(*r.Progress)
 				}
