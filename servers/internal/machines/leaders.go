@@ -192,6 +192,7 @@ func (c *candidate) isAnnounced() bool { return time.Since(c.announcedAt) < lead
 func (l *leaderTracker) poll(c *candidate) time.Duration {
 	var claims, responds, hasTimedOut bool
 	var term uint64
+	asked := l.now()
 	if began := time.Now(); c.IsUp() {
 		leads, err := QueryNode(func(ctx context.Context, n *servers.Node) (bool, error) {
 			return l.leads(live.WithTerm(ctx, &term), n)
@@ -222,7 +223,7 @@ func (l *leaderTracker) poll(c *candidate) time.Duration {
 		role.Kind, role.Term = report.Leading, term
 		l.roles.Set(l.now(), role)
 	case !responds && !c.paused.Load(): // only a paused node is known to keep its role
-		l.roles.EndNode(l.now(), role.Node)
+		l.roles.EndNode(asked, role.Node)
 	case responds:
 		c.claim = 0
 		if !c.isAnnounced() {

@@ -92,7 +92,11 @@ func TestRoleOfASilentNodeIsUnknownUnlessItIsPaused(t *testing.T) {
 				require.Equal(t, isSilent, pause < leaderWaitInterval, "a poll that has timed out is repeated at once")
 				time.Sleep(pause)
 			}
-			require.Len(t, l.roles.Roles(), spans)
+			roles := l.roles.Roles()
+			require.Len(t, roles, spans)
+			if !isPaused {
+				require.GreaterOrEqual(t, roles[1].From.Sub(roles[0].To), queryTimeout, "the wait shows no role")
+			}
 		})
 	}
 }
