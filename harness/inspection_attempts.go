@@ -24,7 +24,7 @@ type clientCall struct {
 func (in *actorInspector) callsOf(o *checker.Op) []clientCall {
 	var direct, forwarded []clientCall
 	for _, j := range in.journeys {
-		if j.Kind != world.PacketRequest || j.At < o.Invoke || j.At >= o.Return {
+		if j.Kind != world.PacketRequest || !report.IsSentDuring(j.At, o.Invoke, o.Return) {
 			continue
 		}
 		sender, _ := in.describer.NodeName(j.From)

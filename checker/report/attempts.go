@@ -99,8 +99,14 @@ func (d *Data) attemptsOf(client string, during timeRange) []Attempt {
 		return nil
 	}
 	return xslices.Filter(d.Inspected.Attempts, func(a Attempt) bool {
-		return a.Client == client && during.from <= a.Sent && a.Sent < during.to
+		return a.Client == client && IsSentDuring(a.Sent, during.from, during.to)
 	})
+}
+
+// IsSentDuring reports whether a call falls into the time of an operation. A history dates an invocation
+// 1 ns later if it coincides with the client's previous response.
+func IsSentDuring(sent, invoked, returned world.Time) bool {
+	return invoked-1 <= sent && sent < returned
 }
 
 // locate sets the nodes of a request from its attempts, which prevail over what its client has reported. The

@@ -54,6 +54,13 @@ func TestHiddenAttemptIsShownEverywhere(t *testing.T) {
 	require.Contains(t, string(newDrawing(&d, steps).SVG), "s3 proposed")
 }
 
+func TestAttemptAtThePreviousResponseBelongsToTheNextRequest(t *testing.T) {
+	t.Parallel()
+	d := retriedDelete()
+	require.Empty(t, d.attemptsOf("c2", timeRange{from: at(150), to: at(200)}))
+	require.Len(t, d.attemptsOf("c2", timeRange{from: at(200) + 1, to: at(400)}), 1)
+}
+
 func TestLastInjectedErrorOfTheFailedNodeIsAStep(t *testing.T) {
 	t.Parallel()
 	d := retriedDelete()
