@@ -103,10 +103,11 @@ func (d *Data) attemptsOf(client string, during timeRange) []Attempt {
 	})
 }
 
-// IsSentDuring reports whether a call falls into the time of an operation. A history dates an invocation
-// 1 ns later if it coincides with the client's previous response.
+// IsSentDuring reports whether a call falls into the time of an operation. A history orders simultaneous
+// invocations and responses by adding nanoseconds, so both bounds may be slightly late.
 func IsSentDuring(sent, invoked, returned world.Time) bool {
-	return invoked-1 <= sent && sent < returned
+	sent = sent.Add(sameInstant)
+	return invoked <= sent && sent < returned
 }
 
 // locate sets the nodes of a request from its attempts, which prevail over what its client has reported. The

@@ -57,8 +57,8 @@ func TestHiddenAttemptIsShownEverywhere(t *testing.T) {
 func TestAttemptAtThePreviousResponseBelongsToTheNextRequest(t *testing.T) {
 	t.Parallel()
 	d := retriedDelete()
-	require.Empty(t, d.attemptsOf("c2", timeRange{from: at(150), to: at(200)}))
-	require.Len(t, d.attemptsOf("c2", timeRange{from: at(200) + 1, to: at(400)}), 1)
+	require.Empty(t, d.attemptsOf("c2", timeRange{from: at(150), to: at(200) + 2}))
+	require.Len(t, d.attemptsOf("c2", timeRange{from: at(200) + 3, to: at(400)}), 1)
 }
 
 func TestLastInjectedErrorOfTheFailedNodeIsAStep(t *testing.T) {
