@@ -18,6 +18,7 @@ var storeComponents = map[string][]string{
 	"hashes":      {"consistency.go"},
 	"health":      {"health.go"},
 	"hibernator":  {"liveness.go"},
+	"imports":     {"import*.go"},
 	"logs":        {"compact.go"},
 	"membership":  {"confchange*.go", "transfer.go"},
 	"merges":      {"merge*.go"},

@@ -162,6 +162,7 @@ func TestBackupAndRestoreUnderFaults(t *testing.T) {
 			c := newCluster(t, seed, 4, key(300), key(600))
 			runJob(t, c, func(j *backup.Job) {
 				want := fill(t, j)
+				j.ImportBytesMax = importBytes
 				withFaults(t, c, j.Proc, func() {
 					m, err := j.Backup(t.Context(), nil, nil)
 					require.NoError(t, err)

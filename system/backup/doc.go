@@ -16,4 +16,7 @@
 // All files are verified before anything is written. Only absent keys are written, in key order, and
 // each write takes effect once, so a restore undoes no change that another client has made since. Running
 // an interrupted restore again resumes it, unless keys that it has written are missing.
+//
+// A raw cluster ingests large parts as tables, each in a region of its own. Small parts, and those of a region
+// that is busy or lacks a member, go through the log, as do all parts of a transactional cluster.
 package backup

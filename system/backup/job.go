@@ -107,6 +107,8 @@ type Job struct {
 	// FileBytesMax is the approximate size of a file, in bytes of keys and values. Zero means 256
 	// MiB.
 	FileBytesMax int64
+	// ImportBytesMax limits the keys and values that a restore ingests at once. Zero means 48 MiB.
+	ImportBytesMax int64
 
 	// lastProgress is the time of the last progress report.
 	lastProgress world.Time

@@ -37,7 +37,7 @@ type callKind func(wire.Call) bool
 func isPut(call wire.Call) bool {
 	admin, _ := call.(*ordealpb.AdminRequest)
 	_, isPrewrite := call.(*kvrpcpb.PrewriteRequest)
-	return isPrewrite || admin.GetPutMissing() != nil
+	return isPrewrite || admin.GetPutMissing() != nil || admin.GetIngest() != nil
 }
 
 func isDeletion(call wire.Call) bool {
@@ -58,11 +58,12 @@ type scene struct {
 
 const sceneKeys = 6
 
-// inBothAPIs runs f in a new scene for each API.
+// inBothAPIs runs f in a new scene for each API, and in one whose regions are worth imports.
 func inBothAPIs(t *testing.T, f func(*scene)) {
-	for name, txn := range map[string]bool{"raw": false, "txn": true} {
+	for _, name := range []string{"raw", "imports", "txn"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			txn := name == "txn"
 			runJob(t, newClusterOf(t, txn, 1, 3, key(sceneKeys/2)), func(j *backup.Job) {
 				s := &scene{Job: j, t: t, other: new(*j)}
 				withCalls(j, func(call wire.Call, send sender) (*ordealpb.Response, error) {
@@ -74,8 +75,11 @@ func inBothAPIs(t *testing.T, f func(*scene)) {
 				if txn {
 					j.Client = j.Client.(*kvclient.Client).Txn()
 					s.other.Client = s.other.Client.(*kvclient.Client).Txn()
-					j.Proc.Sleep(5 * time.Second) // the cluster reaches its version
 				}
+				if name == "imports" {
+					j.ImportBytesMax = 100
+				}
+				j.Proc.Sleep(5 * time.Second) // the cluster reaches its version
 				for i := range sceneKeys {
 					s.put(i, "saved")
 				}

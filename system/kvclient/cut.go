@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/internal/kv/proto/kvrpcpb"
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -23,41 +26,51 @@ type CutResult struct {
 // Cut makes one attempt at a step of a cut on each store, and returns the results in the same order;
 // see package backup. A timeout of 0 selects that of the client's other calls.
 func (c *Client) Cut(stores []uint64, step *ordealpb.CutRequest, timeout time.Duration) []CutResult {
-	o := c.newOp(readOp, "cut", nil)
-	if timeout == 0 {
-		timeout, _ = o.callTimeout() // the operation has just begun
-	}
+	peers := xslices.Map(stores, func(id uint64) *metapb.Peer { return &metapb.Peer{StoreId: id} })
+	responses, failures := c.callPeers(&metapb.Region{Peers: peers}, step, timeout)
 	results := make([]CutResult, len(stores))
-	var calls []StoreCall
-	for i, store := range stores {
-		addr, f := o.address(store)
-		if f != nil {
-			results[i].Err = f.err
-			continue
-		}
-		ctx := &kvrpcpb.Context{Peer: &metapb.Peer{StoreId: store}}
-		req := &ordealpb.AdminRequest{Context: ctx, Body: &ordealpb.AdminRequest_Cut{Cut: step}}
-		calls = append(calls, StoreCall{To: addr, Call: req})
-	}
-	c.callAtOnce(calls, timeout)
-
-	for i, store := range stores {
-		if results[i].Err != nil {
-			continue
-		}
-		peer := &metapb.Peer{StoreId: store}
-		resp, f := o.receive(newEntry(&metapb.Region{Peers: []*metapb.Peer{peer}}, peer), store, calls[0])
-		calls = calls[1:]
+	for i, f := range failures {
 		switch {
 		case f == nil:
-			results[i].CutResponse = resp.GetAdmin().GetCut()
+			results[i].CutResponse = responses[i].GetAdmin().GetCut()
 		case f.cause == regionNotFound: // it has taken the request for one to a region
-			results[i].Err = fmt.Errorf("store %d %w", store, ErrOlderBuild)
+			results[i].Err = fmt.Errorf("store %d %w", stores[i], ErrOlderBuild)
 		default:
 			results[i].Err = f.err
 		}
 	}
 	return results
+}
+
+// callPeers makes one attempt at an admin request on each peer of r, and returns the results in the same
+// order. A timeout of 0 selects that of the client's other calls.
+func (c *Client) callPeers(
+	r *metapb.Region, body proto.Message, timeout time.Duration,
+) ([]*ordealpb.Response, []*failure) {
+	o := c.newOp(readOp, "call peers", nil)
+	if timeout == 0 {
+		timeout, _ = o.callTimeout() // the operation has just begun
+	}
+	peers := r.GetPeers()
+	failures := make([]*failure, len(peers))
+	var calls []StoreCall
+	for i, peer := range peers {
+		var addr world.Addr
+		if addr, failures[i] = o.address(peer.GetStoreId()); failures[i] == nil {
+			req := wire.Wrap(&ordealpb.AdminRequest{Context: newEntry(r, peer).context()}, body)
+			calls = append(calls, StoreCall{To: addr, Call: req})
+		}
+	}
+	c.callAtOnce(calls, timeout)
+
+	responses := make([]*ordealpb.Response, len(peers))
+	for i, peer := range peers {
+		if failures[i] == nil {
+			responses[i], failures[i] = o.receive(newEntry(r, peer), peer.GetStoreId(), calls[0])
+			calls = calls[1:]
+		}
+	}
+	return responses, failures
 }
 
 // callAtOnce performs calls at the same time if the client's proc can fork, and otherwise in turn.

@@ -21,6 +21,8 @@ type Part struct {
 	From, To []byte
 	// mark is the position that Mark has noted.
 	mark *ordealpb.ServedAt
+	// route is the region to which the last request was sent.
+	route *entry
 }
 
 // Part returns the beginning of [from, to) in a raw cluster.
@@ -78,6 +80,7 @@ func (p Part) Fence() (unwritten bool, err error) {
 // send performs an operation on the region of From.
 func (p *Part) send(class opClass, label string, build func(*entry) wire.Call) (*ordealpb.Response, error) {
 	return p.c.newOp(class, label, p.From).sendToKey(p.encode(p.From), func(e *entry) wire.Call {
+		p.route = e
 		end := e.region.GetEndKey()
 		if p.txn && len(end) > 0 {
 			end = mvcc.Decode(end)

@@ -18,6 +18,18 @@ func (s *operations) onAdmin(p *peer, req request, a *ordealpb.AdminRequest) {
 		s.replyAdmin(&req, p, &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Status: p.status()})
 		return
 	}
+	if stage := a.GetStage(); stage != nil {
+		if req.local {
+			stage = proto.CloneOf(stage)
+		}
+		progress, err := s.imports.stage(p, stage)
+		resp := &ordealpb.AdminResponse{Stage: progress}
+		if err != nil {
+			resp = &ordealpb.AdminResponse{Error: err.Error()}
+		}
+		s.replyAdmin(&req, p, resp)
+		return
+	}
 	if !p.group.IsLeader() {
 		s.replyError(&req, p, region.NotLeader(p.region.GetId(), p.leader()))
 		return
@@ -66,8 +78,8 @@ func (s *operations) startAdmin(p *peer, req *request, a *ordealpb.AdminRequest)
 
 	// Check only the parts of the epoch that the command depends on.
 	reshapes := a.GetSplit() != nil || a.GetMerge() != nil
-	needsPeers := reshapes || a.GetChangePeer() != nil || a.GetChangePeerV2() != nil
-	needsRange := reshapes || a.GetCollectGarbage() != nil || a.GetPutMissing() != nil
+	needsPeers := reshapes || a.GetChangePeer() != nil || a.GetChangePeerV2() != nil || a.GetIngest() != nil
+	needsRange := reshapes || a.GetCollectGarbage() != nil || a.GetPutMissing() != nil || a.GetChecksum() != nil
 	if !region.CheckEpoch(a.GetContext().GetRegionEpoch(), p.region.GetRegionEpoch(), needsPeers, needsRange) {
 		return regionError{err: region.EpochNotMatch(p.region)}
 	}
@@ -88,6 +100,10 @@ func (s *operations) startAdmin(p *peer, req *request, a *ordealpb.AdminRequest)
 		return s.collectGarbage(p, req, b.CollectGarbage)
 	case *ordealpb.AdminRequest_PutMissing:
 		return s.putMissing(p, req, b.PutMissing.GetPairs())
+	case *ordealpb.AdminRequest_Ingest:
+		return s.imports.proposeIngest(p, req, b.Ingest)
+	case *ordealpb.AdminRequest_Checksum:
+		return s.checksum(p, req, b.Checksum)
 	case *ordealpb.AdminRequest_TransferLeader:
 		if err := s.membership.transferLeader(p, b.TransferLeader.GetPeer()); err != nil {
 			return err
@@ -95,8 +111,7 @@ func (s *operations) startAdmin(p *peer, req *request, a *ordealpb.AdminRequest)
 		s.replyAdmin(req, p, &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}})
 		return nil
 	}
-	return errors.New("admin request has no body: " +
-		"want split, change_peer, change_peer_v2, merge, consistency_check, collect_garbage, transfer_leader or status")
+	return errors.New("admin request has no body that this build knows")
 }
 
 // adminCommand returns the command for an admin operation. The epoch is nil for an operation that

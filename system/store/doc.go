@@ -23,7 +23,8 @@
 // (propose.go), and responds when it applies that entry (apply.go). A read needs no entry
 // (read.go). The leader serves it under its lease or after a round of heartbeats, and a follower
 // first obtains the leader's commit index. Reads are linearizable in each case. Every replica
-// evaluates the commands of transactions, with package mvcc (txn.go).
+// evaluates the commands of transactions, with package mvcc (txn.go). A restore bypasses the log,
+// and has each replica ingest tables (import.go).
 //
 // # How regions change
 //

@@ -226,6 +226,16 @@ func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
 	}
 }
 
+// publishImported publishes the pairs of an import as writes.
+func (s *Store) publishImported(p *peer, tables *engine.Staging) {
+	if event.HasSubscribers(&s.cfg.Events.Wrote) {
+		// As in publishStateHash, an observer must not find corruption for the store.
+		_ = tables.Scan(func(key, value []byte) {
+			s.publishWrites(p, &ordealpb.Op{Kind: ordealpb.Op_PUT, Key: bytes.Clone(key), Value: bytes.Clone(value)})
+		})
+	}
+}
+
 // publishStateHash publishes the hash of a peer's data at its applied index. The batch must have
 // been committed.
 func (s *Store) publishStateHash(p *peer) {

@@ -94,6 +94,9 @@ var tableOperations = []tableOperation{
 	{name: "admin put missing", body: &ordealpb.PutMissingRequest{
 		Pairs: []*ordealpb.KeyValue{{Key: []byte("f"), Value: []byte("2")}},
 	}},
+	{name: "admin stage", body: &ordealpb.StageRequest{Import: &ordealpb.Import{RegionId: 1}}},
+	{name: "admin ingest", body: &ordealpb.Import{RegionId: 1}},
+	{name: "admin checksum", body: &ordealpb.ChecksumRequest{}},
 	{name: "admin cut", body: &ordealpb.CutRequest{Step: ordealpb.CutRequest_PROBE, Id: 1}},
 	{name: "admin report", body: &ordealpb.ReportReplicasRequest{BytesMax: packetMax}},
 	{name: "admin recovery plan", body: &ordealpb.RecoveryPlan{Attempt: 1000}},

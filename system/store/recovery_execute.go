@@ -195,6 +195,12 @@ func (s *recovery) applyRemainingWrites(p *peer, carried []*raft.Entry) {
 			Index:     e.GetIndex(),
 			Projected: future.region,
 		})
+		if d := cmd.GetAdmin().GetIngest(); d != nil {
+			put := func(key, value []byte) { s.applier.put(key, slices.Clone(value)) }
+			if s.imports.salvage(d, put) != nil {
+				return
+			}
+		}
 		ops := cmd.GetOps()
 		if gc := cmd.GetAdmin().GetCollectGarbage(); gc != nil {
 			p.garbage.safePoint = max(p.garbage.safePoint, gc.GetSafePoint())
@@ -260,6 +266,10 @@ func (f *projection) advance(e *raft.Entry) *ordealpb.Command {
 		f.raiseEpoch(1)
 	case *ordealpb.AdminCommand_CommitMerge:
 		f.region = regionAfterMerge(f.region, body.CommitMerge.GetSource())
+	case *ordealpb.AdminCommand_Ingest:
+		if !ingestsAt(body.Ingest, e.GetIndex()) {
+			return nil
+		}
 	case *ordealpb.AdminCommand_RefuseMerge:
 		f.raiseEpoch(0)
 	}

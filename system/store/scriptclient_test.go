@@ -158,6 +158,9 @@ func formatResponse(resp *ordealpb.Response) string {
 			regions = append(regions, region.Format(r))
 		}
 		result := "ok, " + strings.Join(regions, " and ")
+		if progress := b.Admin.GetStage(); progress != nil {
+			result = fmt.Sprintf("ok, durable: %t", progress.GetDurable())
+		}
 		for _, lock := range b.Admin.GetLocks() {
 			result += ", lock on " + string(lock.GetKey())
 		}

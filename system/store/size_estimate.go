@@ -81,6 +81,16 @@ func (s *sizeState) recordOp(op *ordealpb.Op) {
 	}
 }
 
+// recordImport adds an import to the estimate. Its keys are new, so it needs no scan to become exact.
+func (s *sizeState) recordImport(c *Config, d *ordealpb.Import) {
+	s.bytes += d.GetBytes()
+	s.keys += d.GetKeys()
+	s.scannedBytes += d.GetBytes()
+	s.scannedKeys += d.GetKeys()
+	s.soleKey = nil
+	s.onLimitsChanged(c)
+}
+
 // recordKeys notes whether an operation may have added a second key to the region.
 func (s *sizeState) recordKeys(c *Config, op *ordealpb.Op) {
 	if s.soleKey != nil && c.addsOtherKey(op, s.soleKey) {

@@ -81,7 +81,7 @@ func (s *snapshots) startWriting(in *incomingSnapshot) {
 		case !slices.Contains(s.receiving, in):
 			// The stream has ended meanwhile.
 		case w.err != nil:
-			s.publishStagingError(in, w.err)
+			s.publishStagingError(in.region, w.err)
 			s.refuse(in)
 		default:
 			s.onStored(in, count, w.last)
@@ -130,27 +130,31 @@ func (s *snapshots) addStaged(p *peer, in *incomingSnapshot) {
 	}
 }
 
-// discardStaged deletes the tables of a stream, after any task that still writes to them.
+// discardStaged deletes the tables of a stream, if it has any.
 func (s *snapshots) discardStaged(in *incomingSnapshot) {
-	if in.tables == nil {
-		return
+	if in.tables != nil {
+		s.discardTables(in.tables, in.region)
 	}
+}
+
+// discardTables deletes the staged tables of a region, after any task that still writes to them.
+func (s *snapshots) discardTables(tables *engine.Staging, region uint64) {
 	var err error
-	s.tasks.start(world.Task{Run: func() { err = in.tables.Discard() }}, func() {
+	s.tasks.start(world.Task{Run: func() { err = tables.Discard() }}, func() {
 		if err != nil {
-			s.undeleted = append(s.undeleted, in.tables)
-			s.publishStagingError(in, err)
+			s.undeleted = append(s.undeleted, tables)
+			s.publishStagingError(region, err)
 		}
 	})
 }
 
-// publishStagingError publishes a failure to write or delete the tables of a stream.
-func (s *snapshots) publishStagingError(in *incomingSnapshot, err error) {
-	event.Publish(&s.cfg.Events.SnapshotFailed, event.SnapshotFailed{Store: s.id(), Region: in.region, Err: err})
+// publishStagingError publishes a failure to write or delete the staged tables of a region.
+func (s *snapshots) publishStagingError(region uint64, err error) {
+	event.Publish(&s.cfg.Events.SnapshotFailed, event.SnapshotFailed{Store: s.id(), Region: region, Err: err})
 }
 
-// checkStaged returns an error if the disk has a staged table that no stream or task owns, unless
-// the disk has refused to delete that table.
+// checkStaged returns an error if the disk has a staged table that no stream, import or task owns,
+// unless the disk has refused to delete that table.
 func (s *snapshots) checkStaged() error {
 	if len(s.receiving) > 0 || !s.tasks.isIdle() {
 		return nil
@@ -158,7 +162,7 @@ func (s *snapshots) checkStaged() error {
 	names, err := s.eng.StagedTables()
 	for _, name := range names {
 		ownsTable := func(staging *engine.Staging) bool { return staging.Owns(name) }
-		if !slices.ContainsFunc(s.undeleted, ownsTable) {
+		if !s.imports.owns(name) && !slices.ContainsFunc(s.undeleted, ownsTable) {
 			return fmt.Errorf("table %s of a snapshot was never deleted", name)
 		}
 	}

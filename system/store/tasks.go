@@ -7,7 +7,7 @@ import (
 )
 
 // tasks runs disk work outside the event loop. Each snapshot stream has at most one unfinished
-// task, and one more when it ends.
+// task, and one more when it ends. An import has up to importBacklogBytes of them.
 type tasks struct {
 	*shared
 	// callbacks holds one function for each task that has not been resumed, oldest first.

@@ -157,9 +157,14 @@ var adminRules = newMessageTable(&ordealpb.AdminRequest{}, []messageRule{
 	{
 		kinds: []string{
 			"split", "change_peer", "change_peer_v2", "merge", "consistency_check", "collect_garbage", "put_missing",
+			"ingest", "checksum",
 		},
 		restsOn: "the log on a majority up to the index in `served_at`",
 		check:   checkServed,
+	},
+	{
+		kinds:  []string{"stage"},
+		exempt: "a replica that lacks the tables at their entry quarantines itself, which needs a cause",
 	},
 	{
 		kinds:  []string{"cut"},

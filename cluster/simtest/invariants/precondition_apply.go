@@ -174,6 +174,9 @@ func (pc *preconditions) predict(e event.Applied) {
 		r.lastComplex = e.Index
 	}
 	r.prediction.void = r.objectToCommand(c)
+	if d := c.admin.GetIngest(); d != nil && e.Index != d.GetAfterIndex()+1 {
+		r.prediction.void = fmt.Sprintf("its import was to follow entry %d", d.GetAfterIndex())
+	}
 	if r.prediction.void == "" {
 		r.prediction.command = c
 	}

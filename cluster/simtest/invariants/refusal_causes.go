@@ -73,6 +73,9 @@ var (
 		prewrite := x.Request.GetTxn().GetPrewrite()
 		return prewrite.GetUseAsyncCommit() || prewrite.GetTryOnePc()
 	}}
+	ingests = cause{"the request ingests an import", func(x *refusal) bool {
+		return x.Request.GetAdmin().GetIngest() != nil
+	}}
 	rangeDeletionBeforeUpgrade = cause{"the cluster's version lacks range deletions", func(x *refusal) bool {
 		return x.Request.GetTxn().GetDeleteRange() != nil && x.store.version < clusterversion.V5
 	}}

@@ -92,6 +92,7 @@ var refusalRules = []refusalRule{
 	{"epoch_not_match", regionRequests, []cause{mergedAway}},
 	{"epoch_not_match", loggedRequests&^confChangeRequest | readRequest, []cause{otherVersion}},
 	{"epoch_not_match", confChangeRequest | splitRequest | mergeRequest, []cause{otherMembers}},
+	{"epoch_not_match", upkeepRequest, []cause{ingests.and(otherMembers)}},
 	{"epoch_not_match", mergeRequest, []cause{otherTarget}},
 	{"key_not_in_region", dataRequests | splitRequest | upkeepRequest, []cause{keyOutside}},
 	{"proposal_in_merging_mode", loggedRequests | readRequest, []cause{frozen}},

@@ -3,15 +3,11 @@ package engine
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
-	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"ordeal/internal/xslices"
 )
@@ -88,23 +84,14 @@ func (e *Engine) ingest(names []string) error {
 // copyTables commits the pairs of staged tables, which reads no other table, and removes the files.
 func (e *Engine) copyTables(names []string) error {
 	b := e.NewBatch()
-	copyPairs := func(_ *sstable.Reader, it sstable.Iterator) error {
-		for kv := it.First(); kv != nil; kv = it.Next() {
-			value, _, err := kv.Value(nil)
-			if err != nil {
-				return err
-			}
-			b.Put(kv.K.UserKey, value)
-			if b.Size() >= copyBatchBytes {
-				e.Commit(b)
-			}
+	err := e.scanTables(names, func(key, value []byte) {
+		b.Put(key, value)
+		if b.Size() >= copyBatchBytes {
+			e.Commit(b)
 		}
-		return nil
-	}
-	for _, name := range names {
-		if err := withTable(e.fs, e.path(name), sstable.IterOptions{}, copyPairs); err != nil {
-			return fmt.Errorf("copy table %s: %w", name, err)
-		}
+	})
+	if err != nil {
+		return err
 	}
 	e.Commit(b)
 	defer e.backend.Begin(IngestionActivity)()
@@ -115,7 +102,7 @@ func (e *Engine) copyTables(names []string) error {
 }
 
 // recoverIngestion finishes the ingestion that a crash has interrupted, if any, and deletes all
-// other staged tables.
+// other staged tables that are not kept.
 func (e *Engine) recoverIngestion() (err error) {
 	defer func() {
 		switch failure := recover().(type) {
@@ -132,6 +119,10 @@ func (e *Engine) recoverIngestion() (err error) {
 	if err != nil {
 		return err
 	}
+	if kept, _ := e.Kept(); kept != nil {
+		names = slices.DeleteFunc(names, kept.Owns)
+		e.lastStaging = kept.number
+	}
 	if _, unfinished := e.Get(IngestionKey()); unfinished {
 		e.FinishIngestion()
 		// This incarnation reuses the names of the tables. If a power loss brought the key back, it
@@ -141,155 +132,4 @@ func (e *Engine) recoverIngestion() (err error) {
 		}
 	}
 	return e.removeFiles(names)
-}
-
-// StagedTables returns the file names of the tables that were neither ingested nor discarded.
-func (e *Engine) StagedTables() ([]string, error) {
-	names, err := e.fs.List(e.dir)
-	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, stagedPrefix) }), err
-}
-
-const (
-	// stagedPrefix starts the file name of a table that has not been ingested.
-	stagedPrefix = "staged-"
-	// stagedSyncBytes is the amount of data after which a staged table starts its writeback. A single
-	// large fsync at the end would delay the syncs of the log.
-	stagedSyncBytes = 512 << 10
-	// bottomLevel is Pebble's last level, whose options staged tables use.
-	bottomLevel = 6
-)
-
-// Staging builds tables of user data for [Batch.Ingest]. It holds only one block and the index and
-// filter of one table in memory. Its methods may run concurrently with those of its engine, but not
-// with each other. The tables are deleted when the disk is next opened, unless a committed batch
-// ingests them.
-type Staging struct {
-	eng *Engine `restart:"external"`
-	// number distinguishes the tables from those of the engine's other stagings.
-	number uint64
-	// tableBytes is the size of keys and values after which a new table starts.
-	tableBytes int
-	// names holds the file names of the tables, in key order.
-	names []string
-	// writer writes the last table. It is nil between two tables.
-	writer tableWriter `restart:"external"`
-	// written is the size of the keys and values in the last table.
-	written int
-	// key is a buffer for the engine key of a pair.
-	key []byte
-}
-
-// NewStaging returns a staging without tables, and does not access the disk. A table ends with the
-// pair that reaches tableBytes.
-func (e *Engine) NewStaging(tableBytes int) *Staging {
-	e.lastStaging++
-	return &Staging{eng: e, number: e.lastStaging, tableBytes: tableBytes}
-}
-
-// Add adds a pair, whose user key must be greater than all earlier ones. After an error, only
-// Discard may be called.
-func (s *Staging) Add(userKey, value []byte) error {
-	if len(s.names) > 0 && string(userKey) <= string(UserKey(s.key)) {
-		return fmt.Errorf("stage key %x: not after key %x", userKey, UserKey(s.key))
-	}
-	if s.writer == nil {
-		if err := s.startTable(); err != nil {
-			return err
-		}
-	}
-	s.key = append(append(s.key[:0], spaceData), userKey...)
-	if err := s.writer.Set(s.key, value); err != nil {
-		return fmt.Errorf("stage key %x: %w", userKey, err)
-	}
-	s.written += len(s.key) + len(value)
-	if s.written >= s.tableBytes {
-		return s.endTable()
-	}
-	return nil
-}
-
-// Len returns the number of tables.
-func (s *Staging) Len() int { return len(s.names) }
-
-// startTable creates the next table.
-func (s *Staging) startTable() error {
-	e := s.eng
-	defer e.backend.Begin(StagingActivity)()
-	// The word "snapshot" lets a harness that sees only file names aim crashes at these tables.
-	name := fmt.Sprintf("%ssnapshot-%d-%d", stagedPrefix, s.number, len(s.names))
-	if err := e.backend.Check(NewFileAccess); err != nil {
-		return fmt.Errorf("create table %s: %w", name, err)
-	}
-	f, err := e.fs.Create(e.path(name), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return fmt.Errorf("create table %s: %w", name, err)
-	}
-	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: stagedSyncBytes})
-	s.names = append(s.names, name)
-	s.writer = e.newTable(f)
-	s.written = 0
-	e.views.setWriting(s, true)
-	return nil
-}
-
-// tableWriters returns Engine.newTable for a database that was opened with o.
-func tableWriters(db database, o *pebble.Options) func(vfs.File) tableWriter {
-	return func(f vfs.File) tableWriter {
-		complete := o.Clone()
-		complete.EnsureDefaults()
-		options := complete.MakeWriterOptions(bottomLevel, db.(*pebble.DB).TableFormat())
-		return sstable.NewWriter(objstorageprovider.NewFileWritable(f), options)
-	}
-}
-
-// endTable completes and syncs the last table, if it is still open.
-func (s *Staging) endTable() error {
-	if s.writer == nil {
-		return nil
-	}
-	defer s.eng.backend.Begin(StagingActivity)()
-	err := s.writer.Close()
-	s.writer = nil
-	s.eng.views.setWriting(s, false)
-	if err != nil {
-		return fmt.Errorf("write table %s: %w", s.names[len(s.names)-1], err)
-	}
-	return nil
-}
-
-// Finish makes the tables durable. Afterward they must be either ingested or discarded.
-func (s *Staging) Finish() error {
-	defer s.eng.backend.Begin(StagingActivity)()
-	if err := s.endTable(); err != nil {
-		return err
-	}
-	return logDir{fs: s.eng.fs, path: s.eng.dir}.Sync()
-}
-
-// Owns reports whether the file of that name is one of the staging's tables.
-func (s *Staging) Owns(name string) bool { return slices.Contains(s.names, name) }
-
-// Discard deletes the tables. It must not be called once a batch ingests them. After an error, the
-// staging still owns its tables, some of which remain until the disk is next opened.
-func (s *Staging) Discard() error {
-	defer s.eng.backend.Begin(StagingActivity)()
-	_ = s.endTable() // the table is deleted anyway
-	if err := s.eng.removeFiles(s.names); err != nil {
-		return err
-	}
-	s.names = nil
-	return nil
-}
-
-// path returns the path of a file in the engine's directory.
-func (e *Engine) path(name string) string { return e.fs.PathJoin(e.dir, name) }
-
-// removeFiles removes those of the named files that exist.
-func (e *Engine) removeFiles(names []string) (failures error) {
-	for _, name := range names {
-		if err := e.fs.Remove(e.path(name)); !errors.Is(err, os.ErrNotExist) {
-			failures = errors.Join(failures, err)
-		}
-	}
-	return failures
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -204,4 +205,33 @@ func TestStagingOwnsTheTablesThatItCannotDelete(t *testing.T) {
 	for _, name := range names {
 		require.Equal(t, slices.Contains(refusedNames, name), refused.Owns(name), name)
 	}
+}
+
+func TestKeptStagingSurvivesRestarts(t *testing.T) {
+	onBothDisks(t, func(t *testing.T, d Disk) {
+		e := reopen(t, d)
+		b := e.NewBatch()
+		b.Keep(stagePairs(t, e, "kept"), []byte("note"))
+		e.Commit(b)
+		for range 2 {
+			e = reopen(t, d)
+			stagePairs(t, e, "forgotten") // it must not reuse the names
+		}
+
+		e = reopen(t, d)
+		kept, note := e.Kept()
+		require.Equal(t, "note", string(note))
+		count := 0
+		require.NoError(t, kept.Scan(func(_, _ []byte) { count++ }))
+		require.Equal(t, stagedKeys, count)
+
+		b = e.NewBatch()
+		b.Put(ApplyStateKey(1), []byte("kept"))
+		b.Ingest(kept)
+		b.Delete(KeptKey())
+		e.Commit(b)
+		e = reopen(t, d)
+		requireReplaced(t, e, "kept")
+		require.ErrorIs(t, kept.Scan(func(_, _ []byte) {}), os.ErrNotExist)
+	})
 }

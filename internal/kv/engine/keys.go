@@ -10,6 +10,7 @@ import (
 //	0x01 0x01               store identity
 //	0x01 0x02               a store's state for disaster recovery
 //	0x01 0x03               the tables of an unfinished ingestion
+//	0x01 0x04               the staged tables that survive a restart
 //	0x01 0x10               the disks that a PD member has registered
 //	0x01 0x11               the watermarks of this node and of others
 //	0x02 region 0x01 index  Raft log entry
@@ -32,6 +33,7 @@ const (
 	storeIdent      = 0x01
 	storeRecovery   = 0x02
 	storeIngestion  = 0x03
+	storeKept       = 0x04
 	pdAdmission     = 0x10
 	storeWatermarks = 0x11
 
@@ -61,6 +63,9 @@ func StoreRecoveryKey() []byte { return []byte{spaceStore, storeRecovery} }
 
 // IngestionKey returns the key that lists the tables of an unfinished ingestion; see ingest.go.
 func IngestionKey() []byte { return []byte{spaceStore, storeIngestion} }
+
+// KeptKey returns the key that describes the staging that survives a restart; see [Batch.Keep].
+func KeptKey() []byte { return []byte{spaceStore, storeKept} }
 
 // PDAdmissionKey returns the key of a PD member's record of its own disk and of the other members'.
 func PDAdmissionKey() []byte { return []byte{spaceStore, pdAdmission} }

@@ -38,6 +38,7 @@ func describeSchema(t *testing.T) []string {
 		describeKeys(),
 		describeTransactionRecords(t),
 		describeDisk(t),
+		describeKept(t),
 		describeJSON("backup manifest", reflect.TypeFor[backup.Manifest]()),
 	)
 }
@@ -167,6 +168,7 @@ func describeKeys() []string {
 		fmt.Sprintf("key of the identity: %x", engine.StoreIdentKey()),
 		fmt.Sprintf("key of the recovery state: %x", engine.StoreRecoveryKey()),
 		fmt.Sprintf("key of an unfinished ingestion: %x", engine.IngestionKey()),
+		fmt.Sprintf("key of a kept staging: %x", engine.KeptKey()),
 		fmt.Sprintf("key of a PD member's admission: %x", engine.PDAdmissionKey()),
 		fmt.Sprintf("key of the watermarks: %x", engine.WatermarksKey()),
 		fmt.Sprintf("key of entry 9 of region 7: %x", engine.RaftLogKey(7, 9)),
@@ -223,6 +225,23 @@ func describeLayout(t *testing.T, layout mvcc.Layout) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// describeKept returns the record and the files of a kept staging.
+func describeKept(t *testing.T) []string {
+	disk := engine.NewDirDisk(t.TempDir())
+	eng, err := disk.Open()
+	require.NoError(t, err)
+	defer func() { require.NoError(t, disk.Close()) }()
+	staging := eng.NewStaging(1)
+	require.NoError(t, errors.Join(staging.Add([]byte("a"), nil), staging.Finish()))
+	batch := eng.NewBatch()
+	batch.Keep(staging, []byte("note"))
+	eng.Commit(batch)
+	record, _ := eng.Get(engine.KeptKey())
+	names, err := eng.StagedTables()
+	require.NoError(t, err)
+	return []string{fmt.Sprintf("kept staging: [%x] for %s", record, names)}
 }
 
 // describeDisk returns Pebble's format version and the files of the WAL, after a few commits.

@@ -65,13 +65,15 @@ const (
 	V5 Version = 5
 	// V6 lets a node skip a range of watermarks at each start, and record the gaps.
 	V6 Version = 6
+	// V7 lets a region ingest tables that its members have staged, and a store keep those across a restart.
+	V7 Version = 7
 )
 
 const (
 	// Oldest is the lowest cluster version at which this build can run.
 	Oldest = V1
 	// Current is the highest cluster version at which this build can run.
-	Current = V6
+	Current = V7
 )
 
 // ErrIncompatible is wrapped by the errors of a node that must stop, because its cluster or its

@@ -48,6 +48,10 @@ var (
 		text:  "a workload with transactions",
 		holds: func(r *Set) bool { return r.Workload.Transactions },
 	}
+	hasRawKeys = precondition{
+		text:  "a workload without transactions",
+		holds: func(r *Set) bool { return !r.Workload.Transactions },
+	}
 	hasFewRegions = precondition{
 		text:  "at most " + phrase.Plural(knobs.ManyRegions, "region"),
 		holds: func(r *Set) bool { return r.Config.Regions <= knobs.ManyRegions },

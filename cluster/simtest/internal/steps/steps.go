@@ -81,6 +81,16 @@ var DuringSchedule = []Kind{
 		run:       func(r *Set, step *harness.StepRun) { inventTimestamps(r.Txns, step) },
 	},
 	{
+		Name:      "imports",
+		About:     "a client has a region ingest tables, as a restore does, and compares the result with the response",
+		PerRun:    0.2,
+		Needs:     []string{"split/single"},
+		Selective: true,
+		Once:      true,
+		requires:  []precondition{hasRawKeys, hasFewRegions},
+		run:       func(r *Set, step *harness.StepRun) { startImports(r.Script, step) },
+	},
+	{
 		Name:     state.JoinStep,
 		About:    "the spare stores join the cluster, without data",
 		PerRun:   1,

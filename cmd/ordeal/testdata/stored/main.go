@@ -21,7 +21,9 @@ import (
 	"time"
 
 	"ordeal/cluster/daemon"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/system/client"
+	"ordeal/system/kvclient"
 )
 
 var (
@@ -107,6 +109,21 @@ func (c *cluster) change(pairs map[string]string, round int) {
 	}
 }
 
+// ingest adds a pair by an import, if the cluster has those.
+func (c *cluster) ingest(pairs map[string]string) {
+	must(c.client.Do(context.Background(), func(kv *kvclient.Client) error {
+		part := kv.Part([]byte("q+"), []byte("q,"))
+		if *api == "txn" || !part.CanIngest() {
+			return nil
+		}
+		if _, err := part.Mark(); err != nil {
+			return err
+		}
+		pairs["q+"] = "ingested"
+		return part.Ingest([]*kvrpcpb.KvPair{{Key: []byte("q+"), Value: []byte("ingested")}})
+	}))
+}
+
 // killUnderLoad kills all nodes while several clients write.
 func (c *cluster) killUnderLoad(want *expected) {
 	const writers, writesBeforeKill = 4, 100
@@ -171,6 +188,7 @@ func main() {
 	ctl("backup", "backup")
 	want.Backup = maps.Clone(want.Acknowledged)
 	c.change(want.Acknowledged, 2)
+	c.ingest(want.Acknowledged)
 	c.killUnderLoad(&want)
 
 	text, err := json.Marshal(want)

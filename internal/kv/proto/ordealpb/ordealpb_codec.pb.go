@@ -2143,6 +2143,12 @@ func (m *AdminRequest) EncodedSize() int {
 		n += codec.SizeDelimited(9<<3|codec.Delimited, v.CollectGarbage.EncodedSize())
 	case *AdminRequest_PutMissing:
 		n += codec.SizeDelimited(10<<3|codec.Delimited, v.PutMissing.EncodedSize())
+	case *AdminRequest_Stage:
+		n += codec.SizeDelimited(11<<3|codec.Delimited, v.Stage.EncodedSize())
+	case *AdminRequest_Ingest:
+		n += codec.SizeDelimited(12<<3|codec.Delimited, v.Ingest.EncodedSize())
+	case *AdminRequest_Checksum:
+		n += codec.SizeDelimited(13<<3|codec.Delimited, v.Checksum.EncodedSize())
 	case *AdminRequest_ReportReplicas:
 		n += codec.SizeDelimited(20<<3|codec.Delimited, v.ReportReplicas.EncodedSize())
 	case *AdminRequest_PrepareRecovery:
@@ -2183,6 +2189,12 @@ func (m *AdminRequest) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.CollectGarbage.PrependTo(b), b, 9<<3|codec.Delimited)
 	case *AdminRequest_PutMissing:
 		b = codec.PrependHeader(v.PutMissing.PrependTo(b), b, 10<<3|codec.Delimited)
+	case *AdminRequest_Stage:
+		b = codec.PrependHeader(v.Stage.PrependTo(b), b, 11<<3|codec.Delimited)
+	case *AdminRequest_Ingest:
+		b = codec.PrependHeader(v.Ingest.PrependTo(b), b, 12<<3|codec.Delimited)
+	case *AdminRequest_Checksum:
+		b = codec.PrependHeader(v.Checksum.PrependTo(b), b, 13<<3|codec.Delimited)
 	case *AdminRequest_ReportReplicas:
 		b = codec.PrependHeader(v.ReportReplicas.PrependTo(b), b, 20<<3|codec.Delimited)
 	case *AdminRequest_PrepareRecovery:
@@ -2242,6 +2254,18 @@ func (m *AdminRequest) DecodeKnown(data []byte) bool {
 			v := &PutMissingRequest{}
 			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
 			m.Body = &AdminRequest_PutMissing{v}
+		case 11<<3 | codec.Delimited:
+			v := &StageRequest{}
+			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
+			m.Body = &AdminRequest_Stage{v}
+		case 12<<3 | codec.Delimited:
+			v := &Import{}
+			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
+			m.Body = &AdminRequest_Ingest{v}
+		case 13<<3 | codec.Delimited:
+			v := &ChecksumRequest{}
+			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
+			m.Body = &AdminRequest_Checksum{v}
 		case 20<<3 | codec.Delimited:
 			v := &ReportReplicasRequest{}
 			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
@@ -2296,6 +2320,12 @@ func (m *AdminRequest) Content() any {
 		return v.CollectGarbage
 	case *AdminRequest_PutMissing:
 		return v.PutMissing
+	case *AdminRequest_Stage:
+		return v.Stage
+	case *AdminRequest_Ingest:
+		return v.Ingest
+	case *AdminRequest_Checksum:
+		return v.Checksum
 	case *AdminRequest_ReportReplicas:
 		return v.ReportReplicas
 	case *AdminRequest_PrepareRecovery:
@@ -2327,6 +2357,12 @@ func (m *AdminRequest) SetContent(content any) bool {
 		m.Body = &AdminRequest_CollectGarbage{v}
 	case *PutMissingRequest:
 		m.Body = &AdminRequest_PutMissing{v}
+	case *StageRequest:
+		m.Body = &AdminRequest_Stage{v}
+	case *Import:
+		m.Body = &AdminRequest_Ingest{v}
+	case *ChecksumRequest:
+		m.Body = &AdminRequest_Checksum{v}
 	case *ReportReplicasRequest:
 		m.Body = &AdminRequest_ReportReplicas{v}
 	case *RecoveryPlan:
@@ -2391,6 +2427,278 @@ func (m *PutMissingRequest) IsKnown() bool {
 		if !v.IsKnown() {
 			return false
 		}
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *Import) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.Checksum != 0 {
+		n += codec.SizeNumber(5<<3|codec.Varint, m.Checksum)
+	}
+	if m.Bytes != 0 {
+		n += codec.SizeNumber(4<<3|codec.Varint, m.Bytes)
+	}
+	if m.Keys != 0 {
+		n += codec.SizeNumber(3<<3|codec.Varint, m.Keys)
+	}
+	if m.AfterIndex != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.AfterIndex)
+	}
+	if m.RegionId != 0 {
+		n += codec.SizeNumber(1<<3|codec.Varint, m.RegionId)
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *Import) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Checksum != 0 {
+		b = codec.PrependNumber(b, 5<<3|codec.Varint, m.Checksum)
+	}
+	if m.Bytes != 0 {
+		b = codec.PrependNumber(b, 4<<3|codec.Varint, m.Bytes)
+	}
+	if m.Keys != 0 {
+		b = codec.PrependNumber(b, 3<<3|codec.Varint, m.Keys)
+	}
+	if m.AfterIndex != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.AfterIndex)
+	}
+	if m.RegionId != 0 {
+		b = codec.PrependNumber(b, 1<<3|codec.Varint, m.RegionId)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *Import) DecodeKnown(data []byte) bool {
+	*m = Import{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Varint:
+			m.RegionId = d.Number()
+		case 2<<3 | codec.Varint:
+			m.AfterIndex = d.Number()
+		case 3<<3 | codec.Varint:
+			m.Keys = d.Number()
+		case 4<<3 | codec.Varint:
+			m.Bytes = d.Number()
+		case 5<<3 | codec.Varint:
+			m.Checksum = d.Number()
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *Import) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *StageRequest) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	for i := len(m.Pairs) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(3<<3|codec.Delimited, m.Pairs[i].EncodedSize())
+	}
+	if m.Offset != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.Offset)
+	}
+	if m.Import != nil {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Import.EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *StageRequest) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	for i := len(m.Pairs) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Pairs[i].PrependTo(b), b, 3<<3|codec.Delimited)
+	}
+	if m.Offset != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.Offset)
+	}
+	if m.Import != nil {
+		b = codec.PrependHeader(m.Import.PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *StageRequest) DecodeKnown(data []byte) bool {
+	*m = StageRequest{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &Import{}
+			d.Require(m.Import == nil && v.DecodeKnown(d.Delimited()))
+			m.Import = v
+		case 2<<3 | codec.Varint:
+			m.Offset = d.Number()
+		case 3<<3 | codec.Delimited:
+			v := &kvrpcpb.KvPair{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Pairs = append(m.Pairs, v)
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *StageRequest) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !m.Import.IsKnown() {
+		return false
+	}
+	for _, v := range m.Pairs {
+		if !v.IsKnown() {
+			return false
+		}
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *StageResponse) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.Durable {
+		n += codec.SizeNumber(2<<3|codec.Varint, codec.Bool(m.Durable))
+	}
+	if m.Full {
+		n += codec.SizeNumber(1<<3|codec.Varint, codec.Bool(m.Full))
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *StageResponse) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Durable {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, codec.Bool(m.Durable))
+	}
+	if m.Full {
+		b = codec.PrependNumber(b, 1<<3|codec.Varint, codec.Bool(m.Full))
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *StageResponse) DecodeKnown(data []byte) bool {
+	*m = StageResponse{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Varint:
+			m.Full = d.Number() != 0
+		case 2<<3 | codec.Varint:
+			m.Durable = d.Number() != 0
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *StageResponse) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *ChecksumRequest) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if len(m.EndKey) > 0 {
+		n += codec.SizeDelimited(2<<3|codec.Delimited, len(m.EndKey))
+	}
+	if len(m.StartKey) > 0 {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, len(m.StartKey))
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *ChecksumRequest) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if len(m.EndKey) > 0 {
+		b = codec.PrependBytes(b, 2<<3|codec.Delimited, m.EndKey)
+	}
+	if len(m.StartKey) > 0 {
+		b = codec.PrependBytes(b, 1<<3|codec.Delimited, m.StartKey)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *ChecksumRequest) DecodeKnown(data []byte) bool {
+	*m = ChecksumRequest{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			m.StartKey = d.Bytes()
+		case 2<<3 | codec.Delimited:
+			m.EndKey = d.Bytes()
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *ChecksumRequest) IsKnown() bool {
+	if m == nil {
+		return true
 	}
 	return len(m.unknownFields) == 0
 }
@@ -3107,6 +3415,12 @@ func (m *AdminResponse) EncodedSize() int {
 	if m.ReplicaReports != nil {
 		n += codec.SizeDelimited(20<<3|codec.Delimited, m.ReplicaReports.EncodedSize())
 	}
+	if m.Checksum != 0 {
+		n += codec.SizeNumber(9<<3|codec.Varint, m.Checksum)
+	}
+	if m.Stage != nil {
+		n += codec.SizeDelimited(8<<3|codec.Delimited, m.Stage.EncodedSize())
+	}
 	if m.WriteIndex != 0 {
 		n += codec.SizeNumber(7<<3|codec.Varint, m.WriteIndex)
 	}
@@ -3144,6 +3458,12 @@ func (m *AdminResponse) PrependTo(b []byte) []byte {
 	}
 	if m.ReplicaReports != nil {
 		b = codec.PrependHeader(m.ReplicaReports.PrependTo(b), b, 20<<3|codec.Delimited)
+	}
+	if m.Checksum != 0 {
+		b = codec.PrependNumber(b, 9<<3|codec.Varint, m.Checksum)
+	}
+	if m.Stage != nil {
+		b = codec.PrependHeader(m.Stage.PrependTo(b), b, 8<<3|codec.Delimited)
 	}
 	if m.WriteIndex != 0 {
 		b = codec.PrependNumber(b, 7<<3|codec.Varint, m.WriteIndex)
@@ -3197,6 +3517,12 @@ func (m *AdminResponse) DecodeKnown(data []byte) bool {
 			m.NextKey = d.Bytes()
 		case 7<<3 | codec.Varint:
 			m.WriteIndex = d.Number()
+		case 8<<3 | codec.Delimited:
+			v := &StageResponse{}
+			d.Require(m.Stage == nil && v.DecodeKnown(d.Delimited()))
+			m.Stage = v
+		case 9<<3 | codec.Varint:
+			m.Checksum = d.Number()
 		case 20<<3 | codec.Delimited:
 			v := &ReplicaReports{}
 			d.Require(m.ReplicaReports == nil && v.DecodeKnown(d.Delimited()))
@@ -3232,6 +3558,9 @@ func (m *AdminResponse) IsKnown() bool {
 		if !v.IsKnown() {
 			return false
 		}
+	}
+	if !m.Stage.IsKnown() {
+		return false
 	}
 	if !m.ReplicaReports.IsKnown() {
 		return false
@@ -6907,6 +7236,8 @@ func (m *AdminCommand) EncodedSize() int {
 		n += codec.SizeDelimited(10<<3|codec.Delimited, v.RefuseMerge.EncodedSize())
 	case *AdminCommand_CollectGarbage:
 		n += codec.SizeDelimited(11<<3|codec.Delimited, v.CollectGarbage.EncodedSize())
+	case *AdminCommand_Ingest:
+		n += codec.SizeDelimited(12<<3|codec.Delimited, v.Ingest.EncodedSize())
 	}
 	return n
 }
@@ -6940,6 +7271,8 @@ func (m *AdminCommand) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.RefuseMerge.PrependTo(b), b, 10<<3|codec.Delimited)
 	case *AdminCommand_CollectGarbage:
 		b = codec.PrependHeader(v.CollectGarbage.PrependTo(b), b, 11<<3|codec.Delimited)
+	case *AdminCommand_Ingest:
+		b = codec.PrependHeader(v.Ingest.PrependTo(b), b, 12<<3|codec.Delimited)
 	}
 	return b
 }
@@ -6990,6 +7323,10 @@ func (m *AdminCommand) DecodeKnown(data []byte) bool {
 			v := &CollectGarbageCommand{}
 			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
 			m.Body = &AdminCommand_CollectGarbage{v}
+		case 12<<3 | codec.Delimited:
+			v := &Import{}
+			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
+			m.Body = &AdminCommand_Ingest{v}
 		default:
 			return false
 		}
@@ -7031,6 +7368,8 @@ func (m *AdminCommand) Content() any {
 		return v.RefuseMerge
 	case *AdminCommand_CollectGarbage:
 		return v.CollectGarbage
+	case *AdminCommand_Ingest:
+		return v.Ingest
 	}
 	return nil
 }
@@ -7058,6 +7397,8 @@ func (m *AdminCommand) SetContent(content any) bool {
 		m.Body = &AdminCommand_RefuseMerge{v}
 	case *CollectGarbageCommand:
 		m.Body = &AdminCommand_CollectGarbage{v}
+	case *Import:
+		m.Body = &AdminCommand_Ingest{v}
 	default:
 		return false
 	}

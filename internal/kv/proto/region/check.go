@@ -65,6 +65,18 @@ func CheckBatchPut[P Pair](pairs []P) error {
 	return nil
 }
 
+// BatchLength returns the number of leading pairs that stay within both limits. The first pair always counts.
+func BatchLength[P Pair](pairs []P, pairsMax, bytesMax int) int {
+	pairs = pairs[:min(len(pairs), pairsMax)]
+	size := 0
+	for i, p := range pairs {
+		if size += len(p.GetKey()) + len(p.GetValue()); size > bytesMax {
+			return max(i, 1)
+		}
+	}
+	return len(pairs)
+}
+
 // CheckRange returns an error if [start, end) is empty or a bound exceeds MaxKeySize. An empty
 // start or end means that the range is unbounded on that side.
 func CheckRange(start, end []byte) error {

@@ -14,6 +14,8 @@ const (
 	BatchPairsMax = 16 << 10
 	// BatchBytesMax is the maximum total size of the keys and values in a read or write batch.
 	BatchBytesMax = 4 << 20
+	// ImportBytesMax limits the keys and values of an import.
+	ImportBytesMax = 64 << 20
 	// RaftEntrySizeMax is the maximum size of a log entry in bytes. It comfortably fits the largest
 	// operation, a compare-and-swap with two values of maximum size.
 	RaftEntrySizeMax = 8 << 20
