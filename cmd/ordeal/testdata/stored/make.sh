@@ -5,7 +5,7 @@
 #
 # A new version adds its fixtures. Those of an earlier version never change. They come from:
 #
-#	1 e4744b016, 2 2e205e1b5, 3 b2a16414, 4 cb0b0ee9, 5 7659a877d, 6 4337f0dae
+#	1 e4744b016, 2 2e205e1b5, 3 b2a16414, 4 cb0b0ee9, 5 7659a877d, 6 4337f0dae, 7 cd7f398cb
 #
 # 2e205e1b5 is the second half of 94b89cbe3, which does not compile alone.
 set -euo pipefail
