@@ -228,6 +228,12 @@ func (v *verifier) audit(r *audit.Report) {
 // views with their users. The latter needs all tasks to have ended, because a task may outlive its
 // stream.
 func (s *Store) auditSnapshots(r *audit.Report) {
+	for _, p := range s.activePeers {
+		if !p.destroyed && p.group.IsLeader() && p.quarantine == trusted && !p.ready {
+			s.auditAwaitedSnapshots(r, p)
+		}
+	}
+
 	idle := s.tasks.isIdle()
 	var sources []*snapshotSource
 	for _, o := range s.snapshots.sending {
@@ -264,6 +270,16 @@ func (s *Store) auditSnapshots(r *audit.Report) {
 		audit.Zero(r, "the budget set aside for reading snapshots", s.snapshots.readingBytes, "without a task")
 		audit.Equal(r, "the number of open engine views", s.eng.OpenViews(),
 			"the number of snapshots, hashes and cuts in progress", len(sources)+len(s.hashes.hashing)+len(s.cuts.open))
+	}
+}
+
+// auditAwaitedSnapshots checks that each snapshot for whose outcome the group of the leader p waits is being sent.
+func (s *Store) auditAwaitedSnapshots(r *audit.Report, p *peer) {
+	r.About(audit.Region, p.region.GetId())
+	for _, f := range p.group.Followers() {
+		if s.snapshots.findOutgoing(p, f.Peer) == nil {
+			audit.Zero(r, "a follower's flag Snapshotting", f.Snapshotting, "without a stream")
+		}
 	}
 }
 
