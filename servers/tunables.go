@@ -38,7 +38,7 @@ type Tunable struct {
 
 	// Changeable lets the fault reconfigure restart a node with another value; see Node.Setting. The
 	// server must then keep all its guarantees, even if it had crashed, and even while the values of its
-	// nodes differ. A value that -set has fixed never changes.
+	// nodes differ. A value that -set has pinned never changes.
 	Changeable bool
 	// ChangeTo, if not empty, replaces Choices for those changes.
 	ChangeTo []string

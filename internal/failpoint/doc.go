@@ -19,9 +19,9 @@
 //	wrong: append responses are sent before the entries are durable
 //
 //	system/store/turn.go
-//	 for _, m := range by.Send {
-//	-    s.post(&s.sendDurable, p, m)
-//	+    s.post(&s.sendNow, p, m)
+//	 for _, m := range pending.Send {
+//	-    s.transport.enqueue(&s.sendDurable, p, m)
+//	+    s.transport.enqueue(&s.sendNow, p, m)
 //
 // Each section starts with the path of a Go file, relative to the module root. While the bug is
 // enabled, lines that start with - are skipped and lines that start with + are executed; either

@@ -31,7 +31,7 @@ var DiskFaults = fault.Variant{
 			Text:      "disk {Nodes:nodes} stutters({Slow}) every({Every})",
 			Prototype: Disk{},
 			Needs:     []fault.Requirement{needDelayPatterns},
-			About:     "adds TIME to one in N fsyncs",
+			About:     "adds TIME to one in EVERY fsyncs",
 			Step:      "adds {Slow} to one in {Every} fsyncs of {Nodes}",
 		},
 		{

@@ -27,7 +27,7 @@ var (
 		Written:   true,
 		Needs:     []fault.Requirement{needDroppedMessages},
 		About: "drops all messages of a type, such as MsgApp; optionally only those of the region, or to " +
-			"the store, with the given ID, or only the NTH of them. Unlike the types of single messages, " +
+			"the store, with the given ID, or only the nth of them. Unlike the types of single messages, " +
 			"TYPE has hyphens for underscores, as in region-heartbeat-request",
 		Step: "drops messages of the type {Type}[ of {Region}][ to {To}][, but only number {Nth}]",
 	}

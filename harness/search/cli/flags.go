@@ -77,7 +77,7 @@ func (cmd *Command) defineRunFlags(fs *flag.FlagSet) {
 		Number(&cmd.Seeds, 0, SeedsMax))
 	DefineFlag(fs, "duration", cmd.Duration,
 		"`length` of the period of random faults with which each run begins, on the cluster's clock; "+
-			"the test scenarios that follow inject further faults, and may take much longer",
+			"the steps that follow inject further faults, and may take much longer",
 		timeFlag(&cmd.Duration, runs.DurationMin, runs.DurationMax))
 	DefineFlag(fs, "clients", cmd.Clients, "`number` of concurrent clients", Number(&cmd.Clients, 1, runs.ClientsMax))
 }

@@ -49,7 +49,7 @@ type setting struct {
 	Needs string `yaml:"needs"`
 	// Changeable lets the fault `reconfigure` restart nodes with another value. Set it only if the
 	// server keeps all its guarantees then, even after a crash, and while the values of its nodes differ.
-	// A value that -set has fixed never changes.
+	// A value that -set has pinned never changes.
 	//
 	// Example: true
 	Changeable bool `yaml:"changeable"`
