@@ -64,6 +64,9 @@ func (h *Handle) FaultsEnded() bool {
 	return h.player.clients.stopping || h.player.clients.isLoadReduced
 }
 
+// ClientsStopping reports whether the steps under load have ended too.
+func (h *Handle) ClientsStopping() bool { return h.player.clients.stopping }
+
 // StopClients stops the clients before the end of the phase Healed, and waits for them. The run
 // fails if they do not stop in time.
 func (h *Handle) StopClients() { _ = h.player.clients.drain() }

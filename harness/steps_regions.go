@@ -61,13 +61,13 @@ var InterruptionsStep = StepKind{
 		"admin/command",
 	},
 	Selective: true,
-	Run:       func(step *StepRun) error { return step.Interrupt(0 /* longAbsence */) },
+	Run:       func(step *StepRun) error { return step.Interrupt(steps.Interruptions{}) },
 }
 
 // Interrupt performs a step of the kind InterruptionsStep; see steps.RunInterruptions.
-func (r *StepRun) Interrupt(longAbsence time.Duration) error {
+func (r *StepRun) Interrupt(options steps.Interruptions) error {
 	return r.Perform(func(p world.Proc) string {
-		met, unfit := steps.RunInterruptions(p, r.Injector(), longAbsence)
+		met, unfit := steps.RunInterruptions(p, r.Injector(), options)
 		r.injector.env.Locked(func() { r.interruptions = met })
 		return unfit
 	})

@@ -7,8 +7,9 @@
 # of a "test:" line must fail with the bug, and pass without it. A bug with a "missed:" line is only
 # listed.
 #
-# SEED is the first seed (default 1), and SEEDS the maximum number of seeds (2000). Exit codes: 0 if
-# all files are right, 1 if not, 2 for an unknown bug.
+# SEED is the first seed (default 1), and SEEDS the maximum number of seeds (2000). After 100 runs, a
+# search continues with the seeds of a night, whose later runs have further steps. Exit codes: 0 if all
+# files are right, 1 if not, 2 for an unknown bug.
 #
 # With IN_TREE=false, the bugs are planted in the copy of the source that the executable embeds. That is
 # faster if the slow tests of cmd/ordeal have compiled that copy already.
@@ -17,6 +18,8 @@ cd "$(dirname "$0")/.."
 bugs=cluster/simtest/bugs
 # A search gives up after this many runs that only other checks have failed.
 other_failures_max=50
+ordinary_runs=100
+night_seed=1000000000000000
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -38,8 +41,12 @@ search() {
 	: >"$work/failed"
 	while [[ -z $dir ]] && ((runs < seeds && others < other_failures_max)); do
 		code=0
+		local offset=$night_seed end=$seeds
+		if ((runs < ordinary_runs)); then
+			offset=0 end=$((seeds < ordinary_runs ? seeds : ordinary_runs))
+		fi
 		ordeal run -bug="$bug" -workload="$(field workload)" -nemesis="$(field nemesis)" -nodes=5 \
-			-replicas=3 -seed=$((first + runs)) -seeds=$((seeds - runs)) -until-fail -cases= -shrink=0 -keep=0 \
+			-replicas=3 -seed=$((offset + first + runs)) -seeds=$((end - runs)) -until-fail -cases= -shrink=0 -keep=0 \
 			-out="$PWD/out/bug-bench" -json >"$work/runs" 2>"$work/progress" || code=$?
 		if ((code == 2)) || [[ ! -s $work/runs ]]; then
 			cat "$work/progress" >&2

@@ -84,10 +84,10 @@ var needLinkDelays = fault.Requires[target.Latencies]("slow links")
 
 // slowLinksForm is the form of SlowLinks. Only steps generate it.
 var slowLinksForm = fault.Form{
-	Text:      "net slow [from {From}] to {Nodes} by {By:1ns..1h}",
+	Text:      "net slow [from {From:nodes}] to {Nodes} by {By:1ns..1h}",
 	Prototype: SlowLinks{From: fault.EveryStore},
 	Needs:     []fault.Requirement{needLinkDelays},
-	About:     "delays the messages from the first STORES, or from all, to the second by TIME, and keeps their order",
+	About:     "delays the messages from NODES, or from all stores, to STORES by TIME, and keeps their order",
 	Step:      "delays the messages from {From} to {Nodes} by {By}",
 }
 

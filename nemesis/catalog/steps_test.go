@@ -23,7 +23,11 @@ const stepSeeds = 20
 var portableSteps = map[string]func(world.Proc, *nemesis.Injector) (unfit string){
 	"contention": func(p world.Proc, in *nemesis.Injector) string { return steps.RunContention(p, in, nil) },
 	"interruptions": func(p world.Proc, in *nemesis.Injector) string {
-		_, unfit := steps.RunInterruptions(p, in, 0 /* longAbsence */)
+		_, unfit := steps.RunInterruptions(p, in, steps.Interruptions{})
+		return unfit
+	},
+	"paired-interruptions": func(p world.Proc, in *nemesis.Injector) string {
+		_, unfit := steps.RunInterruptions(p, in, steps.Interruptions{Paired: true})
 		return unfit
 	},
 }
@@ -161,7 +165,7 @@ func TestCellCountsOnlyIfItsStateIsMet(t *testing.T) {
 			}
 		})
 		var met map[string]int
-		b.perform(t, func(p world.Proc) { met, _ = steps.RunInterruptions(p, b.in, 0 /* longAbsence */) })
+		b.perform(t, func(p world.Proc) { met, _ = steps.RunInterruptions(p, b.in, steps.Interruptions{}) })
 		require.Equal(t, map[string]int{cell: map[bool]int{true: 1}[isReported]}, met)
 		require.True(t, slices.ContainsFunc(b.calls, func(call string) bool { return strings.HasPrefix(call, "crash") }))
 		require.Empty(t, b.down)

@@ -58,15 +58,29 @@ const (
 
 // Each of these variations occurs in one of that many cases.
 const (
-	commonOdds       = 3  // a common change is as eligible as any other
-	secondVictimOdds = 8  // a second replica is absent
-	otherPartOdds    = 5  // a later change affects any part of the original region
-	activePDOdds     = 3  // PD may repair the region during the round
-	outrunOdds       = 3  // the logs are compacted before the end of a brief absence, or not before that of a long one
-	partialOdds      = 6  // one region catches up after the others
-	crashOdds        = 5  // the victim loses power after its return
-	obstructionOdds  = 32 // a merge is obstructed after the round
+	commonOdds      = 3  // a common change is as eligible as any other
+	otherPartOdds   = 5  // a later change affects any part of the original region
+	activePDOdds    = 3  // PD may repair the region during the round
+	outrunOdds      = 3  // the logs are compacted before the end of a brief absence, or not before that of a long one
+	obstructionOdds = 32 // a merge is obstructed after the round
 )
+
+// Interruptions configures the step.
+type Interruptions struct {
+	// LongAbsence is the length of a long absence. Zero means a few election times.
+	LongAbsence time.Duration
+	// Paired gives each round a second fault, and favors rare courses; see interruptions_pairs.go.
+	Paired bool
+}
+
+// roundOdds holds the odds of the variations that paired rounds have more often.
+type roundOdds struct {
+	secondVictim int // a second replica is absent
+	partial      int // one region catches up after the others
+	crash        int // the victim loses power after its return
+}
+
+var plainOdds = roundOdds{secondVictim: 8, partial: 6, crash: 5}
 
 // The actions of a round have fixed numbers, to which each later round adds roundActions.
 const (
@@ -85,6 +99,7 @@ const (
 	leadAction
 	obstructAction
 	reuniteAction
+	pairAction
 	roundActions = 20
 )
 
@@ -92,6 +107,8 @@ const (
 type interruption struct {
 	// Administrator describes the current action. Its Victim is a follower until a store is absent.
 	Administrator
+	Interruptions
+	odds roundOdds
 	cell Cell
 	// base is added to the numbers of the actions.
 	base int
@@ -119,13 +136,10 @@ type interruption struct {
 // seed is the turn, and successive turns continue with the following cells.
 const InterruptionTurns = 100_000
 
-// RunInterruptions performs the step interruptions. A long absence lasts for the given time, or for a few
-// election times if that is 0. The result has an element for each cell that the step has attempted, by
-// its name, which counts the rounds in which the fault has met the state. unfit is the reason why the
-// cluster is unfit for the step, or "".
-func RunInterruptions(
-	p world.Proc, in *nemesis.Injector, longAbsence time.Duration,
-) (met map[string]int, unfit string) {
+// RunInterruptions performs the step interruptions. The result has an element for each cell that the step has
+// attempted, by its name, which counts the rounds in which the fault has met the state. unfit is the reason
+// why the cluster is unfit for the step, or "".
+func RunInterruptions(p world.Proc, in *nemesis.Injector, options Interruptions) (met map[string]int, unfit string) {
 	if len(in.RegionsWithSpareReplica()) == 0 {
 		return nil, "no region can continue without one of its replicas"
 	}
@@ -133,14 +147,17 @@ func RunInterruptions(
 	if len(cells.states) == 0 || len(cells.absences) == 0 {
 		return nil, "the possible faults cannot both begin a change and make a node absent"
 	}
-	rounds := simulatedRounds
+	rounds, odds := simulatedRounds, plainOdds
+	if options.Paired {
+		rounds, odds = pairedRounds, pairedOdds
+	}
 	if target.IsPaced(in.Target) {
 		rounds = 1
 	}
 	met = map[string]int{}
 	for i := range rounds {
 		cell, state, way := cells.at(in.Step.Seed%InterruptionTurns*uint64(rounds) + uint64(i))
-		r := &interruption{Injector: in, Proc: p, cell: cell, base: i * roundActions}
+		r := &interruption{Injector: in, Proc: p, Interruptions: options, odds: odds, cell: cell, base: i * roundActions}
 		rng := in.Step.Rand(r.base)
 		if !r.isPlanned() || !r.chooseRegion(rng) {
 			continue
@@ -151,9 +168,10 @@ func RunInterruptions(
 		if r.interrupt(state, way) {
 			met[cell.String()]++
 		}
-		r.moveOn(rng, cmp.Or(longAbsence, longAbsenceElections*in.Election))
+		r.moveOn(rng)
+		disarm := r.armSecondFault(cells)
 		r.release(rng)
-		r.finish(rng)
+		r.finish(rng, disarm)
 		r.leave()
 	}
 	return met, ""
@@ -194,9 +212,9 @@ func (r *interruption) quietPD(rng *rand.Rand) {
 	}
 }
 
-// moveOn changes the region while the victim is absent, and lets a long absence last for the given time.
-func (r *interruption) moveOn(rng *rand.Rand, longAbsence time.Duration) {
-	if xrand.OneIn(rng, secondVictimOdds) {
+// moveOn changes the region while the victim is absent, and waits until a long absence is over.
+func (r *interruption) moveOn(rng *rand.Rand) {
+	if xrand.OneIn(rng, r.odds.secondVictim) {
 		r.act(secondVictimAction, "makes another replica absent", func() {
 			if others := r.bystanders(); len(others) > 0 {
 				way := xrand.Pick(r.Rand, absences...)
@@ -223,7 +241,8 @@ func (r *interruption) moveOn(rng *rand.Rand, longAbsence time.Duration) {
 	if r.cell.Long {
 		r.act(outlastAction, "lets the absence outlast the timeouts", func() {
 			r.leave() // the region may hibernate
-			fault.WaitUntil(r.Proc, r.absentSince.Add(longAbsence).Sub(r.Proc.Now()), r.Election, r.Failed)
+			length := cmp.Or(r.LongAbsence, longAbsenceElections*r.Election)
+			fault.WaitUntil(r.Proc, r.absentSince.Add(length).Sub(r.Proc.Now()), r.Election, r.Failed)
 			r.visit()
 		})
 	}
@@ -292,7 +311,7 @@ func (r *interruption) change(c regionChange, mayStray bool) {
 
 // release ends the absence.
 func (r *interruption) release(rng *rand.Rand) {
-	if late := r.chooseChanges(rng, 1); xrand.OneIn(rng, partialOdds) && r.CanInject(anyDrop) {
+	if late := r.chooseChanges(rng, 1); xrand.OneIn(rng, r.odds.partial) && r.CanInject(anyDrop) {
 		r.act(partialAction, "lets all regions but one catch up, and aims for "+late[0].name, func() {
 			r.endAbsence()
 			behind := xrand.Pick(r.Rand, append(r.parts(), r.original)...)
@@ -302,7 +321,7 @@ func (r *interruption) release(rng *rand.Rand) {
 			r.change(late[0], true /* mayStray */)
 		})
 	}
-	if xrand.OneIn(rng, crashOdds) && r.CanInject(anyKill) {
+	if xrand.OneIn(rng, r.odds.crash) && r.CanInject(anyKill) {
 		r.act(crashAction, "aims for a crash while the replica catches up", func() {
 			// Each halving of the delay is equally likely, down to the time of a single sync.
 			const halvingsMax = 8
@@ -322,8 +341,9 @@ func (r *interruption) endAbsence() {
 }
 
 // finish uses the recovered replica, and heals all faults. Its merges also keep the regions few.
-func (r *interruption) finish(rng *rand.Rand) {
+func (r *interruption) finish(rng *rand.Rand, disarm func()) {
 	r.act(leadAction, "makes the recovered replica lead", r.makeVictimLead)
+	disarm()
 	r.drain()
 	r.HealAll(r.Proc)
 	needs := []fault.Fault{anyDrop, catalog.TransferLeader{}, catalog.Merge{}}

@@ -240,6 +240,9 @@ func (r *interruption) prepareMerge() (provoke func()) {
 	if !ok {
 		return nil
 	}
+	if r.Paired && xrand.OneIn(r.Rand, pairedRollbackOdds) {
+		return func() { r.mergeIntoSplitting(into) }
+	}
 	return r.requesting(mergeRequest(into))
 }
 

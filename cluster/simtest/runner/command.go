@@ -78,8 +78,8 @@ func NewCommand(fs *flag.FlagSet) *cli.Command {
 		if d.UntilFail && !cli.IsSet(fs, "keep") {
 			d.Keep = 0 // the user is after a failure, and any seed can be repeated
 		}
-		if d.Unattended && d.Seed < state.NightlySeedMin && d.Options["nodes"] == "" && d.ReplayPath == "" {
-			// A small seed must not weaken a nightly run, nor make it another series.
+		if d.Unattended && d.Options["nodes"] == "" && d.ReplayPath == "" {
+			// A small seed, even one that is resumed, must not weaken a nightly run, nor make it another series.
 			d.Options["nodes"] = state.AnyValue
 			d.Measured = append(d.Measured, "nodes")
 		}

@@ -48,7 +48,7 @@ type Config struct {
 	// Stores is the number of stores, including those that join. Decode replaces 0 with a number
 	// that it generates from the seed.
 	Stores int
-	// AnySize makes large clusters as frequent as in a nightly run.
+	// AnySize makes large clusters, and the later steps, as frequent as in a nightly run.
 	AnySize bool
 	// Replicas is the number of replicas per region. Decode replaces 0 as it does for Stores.
 	Replicas int
@@ -102,7 +102,8 @@ func Workloads() []string { return append(workloads.ForStore(), workloads.PD) }
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	storesUsage := fmt.Sprintf("`number` of nodes that store data, 1 to %d; %s picks %d to %d based on the seed, "+
-		"and %s picks large numbers more often", StoresMax, RandomValue, RandomStoresMin, RandomStoresMax, AnyValue)
+		"and %s picks them, and the steps, as a nightly run does",
+		StoresMax, RandomValue, RandomStoresMin, RandomStoresMax, AnyValue)
 	cli.DefineFlag(fs, "nodes", RandomValue, storesUsage, c.setStores)
 
 	replicasUsage := fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",

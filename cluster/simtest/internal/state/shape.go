@@ -44,12 +44,22 @@ const (
 	smallStoresMax   = DefaultReplicas + 1
 	largeClusterOdds = 3
 	NightlySeedMin   = 1_000_000_000_000_000
+	// A night's seeds count from a multiple of nightSeedsMax. Its first firstPassSeeds reach every declared
+	// state, and every cell of the step interruptions.
+	nightSeedsMax  = 100_000
+	firstPassSeeds = 25
 	// shapeRandStream is the random stream that generates the shape.
 	shapeRandStream = 0x5a9e
 )
 
 // JoinStep is the name of the step in which the stores of Config.Join join the cluster.
 const JoinStep = "join"
+
+// isNightly reports whether the run has the mix of a nightly run.
+func (c Config) isNightly() bool { return c.Seed >= NightlySeedMin || c.AnySize }
+
+// IsLater reports whether the run belongs to a night that has finished its first pass.
+func (c Config) IsLater() bool { return c.isNightly() && c.Seed%nightSeedsMax >= firstPassSeeds }
 
 // GenerateShape generates the numbers of regions, stores and replicas if they are 0, and sets Join.
 func (c *Config) GenerateShape() {
@@ -108,7 +118,7 @@ func (c *Config) generateNumbers(joins bool) {
 	if rng.IntN(manyReplicasOdds) == 0 {
 		replicas = randomReplicasMax
 	}
-	if c.Seed < NightlySeedMin && !c.AnySize && rng.IntN(largeClusterOdds) != 0 {
+	if !c.isNightly() && rng.IntN(largeClusterOdds) != 0 {
 		stores = min(stores, smallStoresMax)
 		replicas = DefaultReplicas
 	}

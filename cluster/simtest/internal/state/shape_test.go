@@ -26,3 +26,16 @@ func TestAnyNodesMakesSmallSeedsAsLargeAsNightlyOnes(t *testing.T) {
 	require.InDelta(t, nightly, countLarge(1, AnyValue), seeds/10)
 	require.Less(t, countLarge(1, RandomValue), nightly-seeds/5)
 }
+
+func TestOnlyNightsHaveLaterRuns(t *testing.T) {
+	t.Parallel()
+	isLater := func(seed uint64, anySize bool) bool {
+		c := Config{AnySize: anySize}
+		c.Seed = seed
+		return c.IsLater()
+	}
+	require.False(t, isLater(NightlySeedMin, false))
+	require.True(t, isLater(NightlySeedMin+firstPassSeeds, false))
+	require.False(t, isLater(firstPassSeeds, false))
+	require.True(t, isLater(firstPassSeeds, true))
+}

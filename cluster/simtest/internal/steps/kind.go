@@ -19,6 +19,8 @@ type Kind struct {
 	always func(*Set) bool
 	// never, unless it is nil, reports whether a generated plan has none. always takes precedence.
 	never func(*Set) bool
+	// laterPerRun, unless it is nil, replaces PerRun in the later runs of a night; see state.Config.IsLater.
+	laterPerRun *float64
 	// takesReplica is set if the step expects regions to continue without one of their replicas.
 	takesReplica bool
 	// turn, unless it is nil, returns StepKind.Turn.

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"bytes"
 	"math"
 	"time"
 
@@ -31,9 +32,15 @@ const lateCommitAge = 150 * timestampsPerMilli
 // Unlike a count of the commits, such a number does not depend on earlier elections.
 const lateCommitSlot = 50 * time.Millisecond
 
+// lateCommitRetriesMax bounds the repetitions of a late commit whose leader has no timestamp yet.
+const lateCommitRetriesMax = 200
+
 // startLateCommits sends a late commit to each leader whose term or range has just begun. The
 // workload's clients are then in backoff, and their first read would repair a maximum timestamp
 // that is too low.
+//
+// In the later runs of a night, it continues during the steps under load, and repeats a commit until the leader
+// has its timestamp, which may be an outdated one.
 func startLateCommits(tx *checks.Transactions, step *harness.StepRun) {
 	// due queues the leaders that have not received their late commit yet.
 	var due []state.PeerKey
@@ -49,9 +56,27 @@ func startLateCommits(tx *checks.Transactions, step *harness.StepRun) {
 		due = append(due, state.PeerKey{Store: e.Store, Region: e.Region.GetId()})
 	})
 
+	hasEnded := tx.Handle.FaultsEnded
+	if tx.Config.IsLater() {
+		hasEnded = tx.Handle.ClientsStopping
+		retries := map[state.PeerKey]int{}
+		event.On(&tx.Observer.Stores.Elected, func(e event.Elected) {
+			delete(retries, state.PeerKey{Store: e.Store, Region: e.Region})
+		})
+		event.On(&tx.Observer.Stores.RequestFailed, func(e event.RequestFailed) {
+			prewrite := e.Request.GetTxn().GetPrewrite()
+			leader := state.PeerKey{Store: e.Store, Region: prewrite.GetContext().GetRegionId()}
+			isLateCommit := bytes.HasSuffix(prewrite.GetPrimaryLock(), []byte(apimodel.Marker))
+			if isLateCommit && e.Error.GetMaxTimestampNotSynced() != nil && retries[leader] < lateCommitRetriesMax {
+				retries[leader]++
+				due = append(due, leader)
+			}
+		})
+	}
+
 	tx.Handle.Go(cluster.ProbeNode, "late-commit", func(p world.Proc) {
 		began := p.Now()
-		for !tx.Handle.FaultsEnded() {
+		for !hasEnded() {
 			// The queue may grow while a commit is being sent.
 			for len(due) > 0 {
 				leader := due[0]
@@ -82,6 +107,9 @@ func commitLate(tx *checks.Transactions, p world.Proc, step *harness.StepRun, nu
 		StartVersion: tx.LastRead - lateCommitAge,
 		TryOnePc:     true,
 		MaxCommitTs:  math.MaxUint64,
+	}
+	if tx.Config.IsLater() {
+		req.MaxCommitTs = 0 // a leader without a timestamp must then refuse, instead of falling back to two phases
 	}
 	step.Record(state.NewAction(state.NoVariant, number, phrase.Format(
 		"sends %s, the new leader of %s, the one-phase commit of an old transaction that checks the key %q",

@@ -74,6 +74,9 @@ func (r *Set) declare(row Kind, underLoad bool) harness.StepKind {
 			kind.Unavailable = "it needs " + p.text
 		}
 	}
+	if row.laterPerRun != nil && r.Config.IsLater() {
+		kind.PerRun = *row.laterPerRun
+	}
 	if row.always != nil && row.always(r) {
 		kind.PerRun = max(kind.PerRun, 1)
 	} else if row.never != nil && row.never(r) {

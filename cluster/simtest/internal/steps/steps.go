@@ -10,7 +10,8 @@ import (
 
 // This file lists everything that disturbs the cluster, apart from the schedule and the workload.
 // PerRun is the mean number of such steps in a run that can have them. The numbers follow the
-// planted bugs that each kind finds per processor second.
+// planted bugs that each kind finds per processor second. Once a night has found those, laterPerRun
+// moves its time to the steps that reach rare states.
 //
 // To add a kind, write a function from the primitives of state.Script, and add a row. The function
 // must heal its faults, because the next step assumes a healthy cluster.
@@ -123,6 +124,15 @@ var AfterSchedule = []Kind{
 		StepKind:     shared(harness.InterruptionsStep, 1),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
+		laterPerRun:  new(0.0),
+		turn:         (*Set).interruptionsTurn,
+		perform:      (*Set).runInterruptions,
+	},
+	{
+		StepKind:     pairedInterruptions(),
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		laterPerRun:  new(1.0),
 		turn:         (*Set).interruptionsTurn,
 		perform:      (*Set).runInterruptions,
 	},
@@ -138,6 +148,7 @@ var AfterSchedule = []Kind{
 		Selective:    true,
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
+		laterPerRun:  new(0.7),
 		perform:      (*Set).runRepeatedFailures,
 	},
 	{
