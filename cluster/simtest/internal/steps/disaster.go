@@ -148,7 +148,17 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 		// The recorded clients accompany the repairs, with other keys.
 		func() { stopClients = sc.Handle.ResumeClients() },
 		func() { awaitLoad() },
-		d.reviveFailedStores,
+		func() {
+			if len(d.failed) == 0 {
+				return
+			}
+			if revival, _, occurs := d.Choose(reviveAction, reviveOdds); occurs {
+				// Removed stores that confirm each other, and cannot reach PD, serve clients with old routes.
+				stopClients()
+				d.reviveFailedStores(revival)
+				stopClients = sc.Handle.ResumeClients()
+			}
+		},
 		// The remaining parts check the result.
 		d.awaitRepairs,
 		func() { stopClients() },

@@ -223,11 +223,7 @@ func (d *disaster) crashDuringRemoval() (stop func()) {
 
 // reviveFailedStores starts the removed stores again, with their old disks. At first they cannot
 // reach PD, so they campaign as if nothing had happened.
-func (d *disaster) reviveFailedStores() {
-	sc, _, occurs := d.Choose(reviveAction, reviveOdds)
-	if len(d.failed) == 0 || !occurs {
-		return
-	}
+func (d *disaster) reviveFailedStores(sc state.Script) {
 	d.CountChecks(CheckStaysRemoved, len(d.failed))
 	for _, n := range d.failed {
 		sc.Act(DisasterVariant, "starts the removed %s again, with its old disk", phrase.Store(n))
